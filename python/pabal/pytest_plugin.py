@@ -558,7 +558,9 @@ def pabal_application(
     # Depending on the topic factory ends the children before the test's topics are deleted.
     has_wider = "pabal_application_factory" in request.fixturenames
     wider = _shared(request.config).applications if has_wider else None
-    applications = Applications(pabal_cluster, wider)
+    has_registry = "pabal_registry" in request.fixturenames
+    url = request.getfixturevalue("pabal_registry").url if has_registry else None
+    applications = Applications(pabal_cluster, wider, registry_url=url)
     if "pabal_application" not in request.node.fixturenames:
         # The hooks look there, and pytest leaves out what getfixturevalue returns.
         request.node.funcargs["pabal_application"] = applications

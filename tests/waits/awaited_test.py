@@ -74,3 +74,21 @@ def test_a_forgotten_await_fails_the_test(pytester: pytest.Pytester) -> None:
     result = pytester.runpytest_inprocess("-p", "no:asyncio")
     result.assert_outcomes(passed=2, failed=2)
     result.stdout.fnmatch_lines(["topic.aio.wait_for() checked nothing: add await"])
+
+
+@pytest.mark.skipif(not hasattr(pytest, "Subtests"), reason="pytest 9 has subtests")
+def test_a_wait_may_be_awaited_after_a_subtest(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(
+        """
+    import asyncio
+    def test_awaits(pabal_topic, subtests):
+        arrival = pabal_topic.aio.wait_for(1)
+        with subtests.test("write"):
+            pabal_topic.write(["tea"])
+        assert len(asyncio.run(arrival)) == 1
+    def test_forgets(pabal_topic, subtests):
+        with subtests.test("wait"):
+            pabal_topic.aio.wait_for(1)
+    """
+    )
+    pytester.runpytest_inprocess("-p", "no:asyncio").assert_outcomes(passed=1, failed=1)

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import text
 from pabal.cluster.client_settings import Library, Login, settings_for
-from pabal.cluster.environment import usual_variables
 from pabal.cluster.layout import protocol_of
 from pabal.cluster.security import OWN_USER
 
@@ -39,10 +38,6 @@ class Logins:
             return settings_for(library, self._login(None, listener))
         name = OWN_USER if user is None else text(user, "user")
         return settings_for(library, self._login(name, listener))
-
-    def environment(self, user: str | None = None) -> dict[str, str]:
-        """The variables with the address and the login, for a child process."""
-        return usual_variables(self.client_settings(user, "librdkafka"))
 
     def _login(self, user: str | None, listener: str | None) -> Login:
         listeners = self.listeners
