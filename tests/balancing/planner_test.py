@@ -149,6 +149,25 @@ def test_brokers_that_are_down_or_cordoned_get_nothing():
     assert "are down" in target.warnings[0]
 
 
+@pytest.mark.parametrize("seed", range(30))
+def test_no_move_keeps_a_broker_that_is_down(seed):
+    draw = random.Random(seed)
+    brokers = [BrokerState(one, draw.choice("abc"), is_up=one > 0) for one in range(6)]
+    orders = [([draw.choice([1, 2]), *draw.sample([0, 3], 2)], GB) for _ in range(6)]
+    state = cluster_of(brokers, orders=orders, logs=[[1, 2]] * 6)
+    leaving, factors = draw.choice([(), [1]]), draw.choice([{}, {"orders": 2}, {"orders": 4}])
+    target = plan_replicas(state, leaving, factors)
+    for name, replicas in target.replicas.items():
+        assert 0 not in replicas or {*replicas} == {*state.partitions[name].replicas}
+    assert {4, 5} <= {one for replicas in target.replicas.values() for one in replicas}
+
+
+def test_a_move_that_could_not_end_is_refused():
+    brokers = [BrokerState(one, is_up=one > 0) for one in range(3)]
+    with pytest.raises(ValueError, match="first start broker 0"):
+        plan_replicas(cluster_of(brokers, orders=[[1, 0]]), factors={"orders": 3})
+
+
 def test_a_replication_factor_grows_over_racks_and_shrinks_to_running_brokers():
     target = plan_replicas(cluster_of(in_racks("aabb"), orders=[[0], [1]]), factors={"orders": 2})
     assert [{"aabb"[one] for one in place} for place in target.replicas.values()] == [{*"ab"}] * 2

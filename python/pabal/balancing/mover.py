@@ -101,7 +101,7 @@ class Mover:
         if self._throttle is None:
             self._throttles.restore()
         try:
-            self._running = _requests.replicas.reassignments(self._admin)
+            self._running = self._under_way()
             self._limit(self._running)
             self._move_all(deadline, show)
             moves = self._moves.values()
@@ -114,6 +114,15 @@ class Mover:
             raise
         finally:
             self._throttles.restore(cleaner)
+
+    def _under_way(self) -> dict[TopicPartition, Reassignment]:
+        """The earlier moves, except those that can end only when a broker returns."""
+        up = set(_requests.cluster.running_brokers(self._admin))
+        return {
+            name: move
+            for name, move in _requests.replicas.reassignments(self._admin).items()
+            if name in self._moves or _awaited(move) <= up
+        }
 
     def _move_all(self, deadline: float, show: Callable[[Progress], object]) -> None:
         total_bytes = sum(move.copied_bytes for move in self._moves.values())
@@ -174,7 +183,8 @@ class Mover:
         for name, move in chosen.items():
             earlier = self._running[name].adding if name in self._running else ()
             adding = (*move.adding, *(one for one in earlier if one in move.after))
-            self._running[name] = Reassignment((*move.before, *move.adding), adding, ())
+            removing = tuple(one for one in move.before if one not in move.after)
+            self._running[name] = Reassignment((*move.before, *move.adding), adding, removing)
         self._started.update(chosen)
         topics = {name.topic for name in chosen if self._running[name].adding}
         self._limit({name: one for name, one in self._running.items() if name.topic in topics})
@@ -212,7 +222,7 @@ class Mover:
         """Return the bytes that each running move has copied, and warn of those that cannot end."""
         up = set(_requests.cluster.running_brokers(self._admin))
         for name, move in self._running.items():
-            for broker in set(move.adding) - up:
+            for broker in _awaited(move) - up:
                 self._warn(broker, f"broker {broker} is down; {name.topic} waits for it")
         replicas = {}
         with suppress(errors.RetriableError, errors.BrokerNotAvailableError):  # It has just died.
@@ -243,6 +253,11 @@ class Mover:
         if subject not in self._warned:
             self._warned.add(subject)
             warnings.warn(message, RuntimeWarning, stacklevel=2)
+
+
+def _awaited(move: Reassignment) -> set[int]:
+    """The brokers that have to be in sync for a move to end."""
+    return {*move.replicas} - {*move.removing}
 
 
 def elect_preferred(admin: Client, partitions: Collection[TopicPartition]) -> None:

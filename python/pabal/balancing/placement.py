@@ -54,6 +54,9 @@ class Placement:
     fixed : set of TopicPartition
         The partitions of both, and those on a cordoned broker that stays, which Kafka refuses to
         reassign.
+    down : set of int
+        The brokers that are down, and stay. A move ends only when all its replicas are in sync, so
+        none may keep one of these brokers.
     """
 
     def __init__(
@@ -67,6 +70,7 @@ class Placement:
             if one.is_up and not one.is_cordoned and one.id not in leaving
         ]
         self.stuck = {name for name, place in state.partitions.items() if place.leader < 0}
+        self.down = {one.id for one in state.brokers.values() if not one.is_up} - {*leaving}
         cordoned = {one.id for one in state.brokers.values() if one.is_cordoned} - {*leaving}
         self.fixed = self.stuck | {
             name
@@ -137,11 +141,15 @@ class Placement:
             if len(replicas) != len(racks) or {self.racks[one] for one in replicas} != racks
         }
 
+    def is_movable(self, name: TopicPartition) -> bool:
+        """Whether a partition's replicas may change only to be more even."""
+        return name not in self.fixed and self.down.isdisjoint(self.replicas[name])
+
     def may_move(self, name: TopicPartition, source: int, target: int) -> bool:
         """Whether a move keeps the partition spread over racks, and the disk below its limit."""
         return (
             target not in self.replicas[name]
-            and name not in self.fixed
+            and self.is_movable(name)
             and self.size(name) <= self.room(target)
             and (
                 self.racks[source] == self.racks[target]

@@ -91,6 +91,7 @@ def _check(placement: Placement, leaving: Collection[int], factors: Mapping[str,
     for name, (replicas, _, _) in partitions.items():
         wanted = factors.get(name.topic, len(replicas))
         staying = {*replicas} - {*leaving}
+        must_change = wanted != len(replicas) or len(staying) < wanted
         if name.topic in placement.left_out:
             if len(staying) < len(replicas):
                 raise ValueError(
@@ -99,10 +100,15 @@ def _check(placement: Placement, leaving: Collection[int], factors: Mapping[str,
                 )
         elif wanted > len(staying.union(placement.receivers)):
             short[name.topic] = wanted
-        elif name in placement.stuck and (wanted != len(replicas) or len(staying) < wanted):
+        elif name in placement.stuck and must_change:
             raise ValueError(
                 f"{name.topic}-{name.partition} has no leader to copy from: first start one of its "
                 f"brokers, {some(replicas)}"
+            )
+        elif must_change and wanted > len(staying.union(placement.receivers) - placement.down):
+            raise ValueError(
+                f"{name.topic}-{name.partition} needs {wanted} brokers that are up for its move: "
+                f"first start broker {min(staying & placement.down)}, or add a broker"
             )
     if short:
         needs = some([f"{topic} needs {count}" for topic, count in short.items()])
@@ -148,12 +154,12 @@ def _resize(
 ) -> None:
     """Give a partition this many replicas, on brokers that stay."""
     replicas = placement.replicas[name]
-    for broker in [one for one in replicas if one in leaving]:
+    if len(replicas) == wanted and not any(one in leaving for one in replicas):
+        return
+    for broker in [one for one in replicas if one in leaving or one in placement.down]:
         placement.remove(name, broker)
     while len(replicas) > wanted:
-        # A replica that is down may be behind, so it must not be what remains.
-        down = [one for one in replicas if not placement.state.brokers[one].is_up]
-        placement.remove(name, _most_dispensable(placement, name, down or replicas))
+        placement.remove(name, _most_dispensable(placement, name, replicas))
     while len(replicas) < wanted:
         receiver = _best_receiver(placement, name)
         assert receiver is not None
@@ -163,7 +169,7 @@ def _resize(
 def _spread(placement: Placement, name: TopicPartition) -> None:
     """Move replicas out of racks that have more of the partition than they need to."""
     replicas = placement.replicas[name]
-    if name in placement.fixed:
+    if not placement.is_movable(name):
         return
     while len({placement.racks[one] for one in replicas}) < len(replicas):
         source = _most_dispensable(placement, name, replicas)

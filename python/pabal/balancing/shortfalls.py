@@ -30,7 +30,7 @@ def warnings_of(placement: Placement, leaving: Collection[int]) -> Iterator[str]
     brokers = placement.state.brokers.values()
     staying = [one for one in brokers if one.id not in leaving]
     if down := [one.id for one in staying if not one.is_up]:
-        yield f"brokers that are down keep their replicas, and get no others: {some(down)}"
+        yield f"the partitions of brokers that are down stay, unless you remove these: {some(down)}"
     if placement.stuck:
         names = sorted(f"{topic}-{index}" for topic, index in placement.stuck)
         yield f"partitions without a leader stay where they are: {some(names)}"
