@@ -202,16 +202,16 @@ def test_a_run_ends_while_a_broker_is_down():
         cluster.broker(0).kill()
         cluster.add_broker()
         cluster.wait_until(lambda: all(0 not in one.isr for one in orders.describe()))
-        plan = cluster.balance(dry_run=True)
-        assert "unless you remove these: 0" in plan.warnings[0]
-        plan.run(timeout=60)
+        with pytest.warns(RuntimeWarning, match="unless you remove these: 0"):
+            cluster.balance(timeout=60)
         assert cluster.admin().list_partition_reassignments() == {}
 
 
 def test_a_move_of_others_to_a_broker_that_is_down_is_neither_awaited_nor_cancelled(cluster, admin):
     cluster.broker(1).stop()
     admin.alter_partition_reassignments({("orders", 0): [1]})
-    cluster.balance(dry_run=True).run(timeout=60)
+    with pytest.warns(RuntimeWarning, match="down"):
+        cluster.balance(timeout=60)
     assert list(admin.list_partition_reassignments()) == [("orders", 0)]
 
 
