@@ -145,7 +145,7 @@ class Bench:
             yield Task(job, id, source, {"state_dir": folder, **settings}), results
         for topic in self.admin.list_topics():
             if topic.startswith(id):
-                self.admin.delete_topic(topic)
+                self.admin.delete_topic(topic, force=True)
 
     def warmed_up(self, system: str, job: str, count: int, **settings: object) -> Application:
         """Returns a new process. A JVM has run the job once, so that its code is compiled."""

@@ -202,8 +202,8 @@ class Admin:
         compact : bool
             Keep only the newest record of each key; with ``retention``, only for that long.
         exist_ok : bool
-            Keep a topic that exists. If it has fewer partitions, that is still an error; any other
-            difference is a `RuntimeWarning`.
+            Keep a topic that exists. It is an error if it has fewer partitions or replicas, or
+            keeps less; any other difference is a `RuntimeWarning`.
         replace : bool
             Delete a topic that exists, with all its records.
         dry_run : bool
@@ -227,20 +227,28 @@ class Admin:
             raise TypeError(
                 "create_topic() takes either replicas, or partitions and replication_factor"
             )
+        client, name = self._within(timeout), text(name, "name")
+        properties = topic_properties(config, retention, compact)
+        if retention is not None:
+            _requests.existing_topics.check_retention(client, name, properties, exist_ok=exist_ok)
         _requests.existing_topics.create(
-            self._within(timeout),
-            text(name, "name"),
+            client,
+            name,
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            topic_properties(config, retention, compact),
+            properties,
             replicas=_replicas(replicas),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
             validate_only=flag(dry_run, "dry_run"),
         )
 
-    def delete_topic(self, name: TopicName, *, timeout: Duration | None = None) -> None:
+    def delete_topic(
+        self, name: TopicName, *, force: bool = False, timeout: Duration | None = None
+    ) -> None:
         """Delete a topic and all its records.
+
+        The topics in which brokers and services keep their state need ``force``.
 
         Raises
         ------
@@ -252,7 +260,9 @@ class Admin:
         >>> admin.create_topic("orders")
         >>> admin.delete_topic("orders")
         """
-        _requests.topics.delete(self._within(timeout), text(name, "name"))
+        client, name = self._within(timeout), text(name, "name")
+        _requests.own_topics.guard(client, "delete", [name], force)
+        _requests.topics.delete(client, name)
 
     def list_deleted_topics(self, *, timeout: Duration | None = None) -> list[DeletedTopic]:
         """Return the deleted topics that running brokers still keep, the oldest first.
@@ -351,9 +361,12 @@ class Admin:
         *,
         replicas: Sequence[Sequence[BrokerId]] | None = None,
         dry_run: bool = False,
+        force: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Add partitions to a topic, and wait until every one has a leader.
+
+        The topics in which brokers and services keep their state need ``force``.
 
         Parameters
         ----------
@@ -376,6 +389,7 @@ class Admin:
         """
         name, count = text(topic, "topic"), whole(total, "total", -INT32, INT32)
         client, is_trial = self._within(timeout), flag(dry_run, "dry_run")
+        _requests.own_topics.guard(client, "add partitions to", [name], force)
         _requests.topics.add_partitions(
             client, name, count, _replicas(replicas), validate_only=is_trial
         )
@@ -514,9 +528,12 @@ class Admin:
         self,
         before: Mapping[_Partition, int | Literal["latest"]],
         *,
+        force: bool = False,
         timeout: Duration | None = None,
     ) -> dict[TopicPartition, int]:
         """Delete the records before an offset, and return the new log start offsets.
+
+        The topics in which brokers and services keep their state need ``force``.
 
         Parameters
         ----------
@@ -539,7 +556,9 @@ class Admin:
             _partition(partition): LOG_END if first == "latest" else offset(first)
             for partition, first in mapping_of(before, "offsets by partition").items()
         }
-        starts = _requests.offsets.delete_records(self._within(timeout), offsets).all()
+        client, names = self._within(timeout), sorted({one.topic for one in offsets})
+        _requests.own_topics.guard(client, "delete records of", names, force)
+        starts = _requests.offsets.delete_records(client, offsets).all()
         return {partition: starts[partition] for partition in offsets}
 
     def list_groups(self, *, timeout: Duration | None = None) -> list[GroupListing]:

@@ -749,6 +749,6 @@ def _delete(cluster: Cluster, name: str) -> None:
 
     parts_of(cluster).repair()
     try:
-        cluster.delete_topic(name)
+        cluster.delete_topic(name, force=True)
     except UnknownTopicOrPartitionError:
         pass

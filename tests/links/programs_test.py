@@ -158,7 +158,7 @@ def test_the_state_of_a_drill_is_not_trusted_in_the_next_fail_over(seoul, tokyo,
     behind.delete()
     with tokyo.admin() as admin:
         for topic in admin.list_topics():
-            admin.delete_topic(topic)
+            admin.delete_topic(topic, force=True)
     for one in range(3, 8):  # The changelog grows past the offset that the folder has reached.
         order(seoul, one)
         run(seoul)

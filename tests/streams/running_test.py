@@ -202,7 +202,7 @@ def test_a_topic_that_is_deleted_underneath_is_named(
         instances[deleted] = shop.start(cluster)
     for deleted, running in instances.items():
         running.wait_until_caught_up()
-        cluster.topic(deleted).delete()
+        cluster.topic(deleted).delete(force=True)
     topics.send("entries", entries(0, 3), key=itemgetter("account"))
     for deleted, running in instances.items():
         with pytest.raises(StreamsError, match=f"has failed: .*{deleted}"):

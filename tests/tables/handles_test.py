@@ -61,9 +61,8 @@ def test_an_existing_topic_that_differs_is_not_accepted_in_silence(
         cluster.create_topic(name)
     assert cluster.create_topic(name, 1, config=config, exist_ok=True).id == topic.id
     topic.add_partitions(2)
-    topic.config["retention.ms"] = 5
-    with pytest.warns(RuntimeWarning, match=r"2 partitions, not 1; retention\.ms=5, not -1"):
-        cluster.create_topic(name, 1, config=config, exist_ok=True)
+    with pytest.warns(RuntimeWarning, match=r"2 partitions, not 1; retention\.ms=-1, not 5"):
+        cluster.create_topic(name, 1, config={"retention.ms": 5}, exist_ok=True)
     with pytest.raises(errors.TopicAlreadyExistsError, match="2 partitions, not 3"):
         cluster.create_topic(name, 3, exist_ok=True)
 

@@ -17,6 +17,7 @@ __all__ = [
     "CONFIG_SOURCES",
     "ConfigOperation",
     "broker_properties",
+    "check_expiry",
     "list_items",
     "properties_text",
     "property_text",
@@ -172,17 +173,27 @@ def with_retention(
     """
     if "retention.ms" in changes:
         raise TypeError("retention.ms is given twice: leave it out of the changes")
-    if changes.get("cleanup.policy", policy) in ("compact", ["compact"]):
+    check_expiry(changes.get("cleanup.policy", policy))
+    return {**changes, **topic_properties(None, retention, compact=False)}
+
+
+def check_expiry(policy: object) -> None:
+    """Refuse a retention for a topic whose ``cleanup.policy`` ignores it.
+
+    Examples
+    --------
+    >>> check_expiry("compact,delete")
+    """
+    if policy in ("compact", ["compact"]):
         raise ValueError(
             "retention has no effect on a topic that is only compacted: to delete its old keys, "
             'also pass {"cleanup.policy": "compact,delete"}'
         )
-    if changes.get("cleanup.policy", policy) in ("", []):
+    if policy in ("", []):
         raise ValueError(
             "retention has no effect on a topic whose cleanup.policy is empty: also pass "
             '{"cleanup.policy": "delete"}'
         )
-    return {**changes, **topic_properties(None, retention, compact=False)}
 
 
 def broker_properties(config: Mapping[str, object]) -> dict[str, str]:

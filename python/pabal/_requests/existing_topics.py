@@ -3,18 +3,28 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
 from pabal import errors
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._requests import configs, topic_notices, topics
+from pabal._base.properties import check_expiry, list_items
+from pabal._requests import configs, own_topics, topic_notices, topics
 from pabal._requests.client import Client
 from pabal._requests.sending import attempts
+from pabal.descriptions import TopicDescription
 
-__all__ = ["create"]
+__all__ = ["check_keeps", "check_retention", "create"]
+
+_POLICY = "cleanup.policy"
+# The limits that apply with each cleanup policy. A higher value keeps more, and -1 keeps all.
+_LIMITS = {
+    "delete": ("retention.ms", "retention.bytes"),
+    "compact": ("min.compaction.lag.ms", "delete.retention.ms"),
+}
 
 _log = logging.getLogger("pabal")
 
@@ -30,6 +40,7 @@ def create(
     validate_only: bool = False,
     exist_ok: bool = False,
     replace: bool = False,
+    force: bool = False,
 ) -> str:
     """Like `topics.create`, but an existing topic may be kept, or be deleted first."""
     if replace and (exist_ok or validate_only):
@@ -54,6 +65,7 @@ def create(
             raise
     if exist_ok:
         return _accept(client, name, partitions, replication_factor, config, replicas)
+    own_topics.guard(client, "replace", [name], force)
     # The arguments are validated before the old topic is deleted, so that a mistake in them loses
     # no records. Brokers validate only a topic that does not exist yet, hence the other name.
     with suppress(errors.TopicAuthorizationFailedError, errors.TopicAlreadyExistsError):
@@ -72,6 +84,53 @@ def create(
     return new(name)
 
 
+def check_retention(
+    client: Client, name: str, config: Mapping[str, str], *, exist_ok: bool
+) -> None:
+    """Refuse the argument ``retention`` if the topic's cleanup policy would ignore it."""
+    policy = config.get(_POLICY)
+    if policy is None and exist_ok:
+        policy = topic_notices.described(client, _POLICY, topic=name)
+    check_expiry(topic_notices.described(client, f"log.{_POLICY}") if policy is None else policy)
+
+
+def check_keeps(
+    client: Client, topic: TopicDescription, replication_factor: int, config: Mapping[str, str]
+) -> Mapping[str, str]:
+    """Refuse an existing topic that keeps less than the arguments ask for; return its settings."""
+    try:
+        actual = configs.values(client, "topic", [topic.name]).one() if config else {}
+    except errors.TopicAuthorizationFailedError as error:
+        _log.info("topic %s exists, and its settings cannot be compared: %s", topic.name, error)
+        actual = dict(config)
+    less = [f"{one}={actual[one]}, not {config[one]}" for one in _keeping_less(actual, config)]
+    if (count := min(len(one.replicas) for one in topic.partitions)) < replication_factor:
+        less.append(f"{counted(count, 'replica')}, not {replication_factor}")
+    if less:
+        raise errors.TopicAlreadyExistsError(
+            f"topic {topic.name} exists, but keeps less than you ask for: it has "
+            f"{'; '.join(less)}. Change the topic, or ask for what it has"
+        )
+    return actual
+
+
+def _keeping_less(actual: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[str]:
+    """Yield the wanted settings under which a topic would keep more than it does."""
+    policies = set(list_items(actual.get(_POLICY, "")))
+    unwanted = policies - set(list_items(wanted[_POLICY])) if _POLICY in wanted else set()
+    has_limit = any(_amount(actual.get(one, "-1")) < math.inf for one in _LIMITS["delete"])
+    if "compact" in unwanted or ("delete" in unwanted and has_limit):
+        yield _POLICY
+    limits = [one for policy in sorted(policies - unwanted) for one in _LIMITS.get(policy, ())]
+    for name in (*limits, "min.insync.replicas"):
+        if name in wanted and name in actual and _amount(actual[name]) < _amount(wanted[name]):
+            yield name
+
+
+def _amount(limit: str) -> float:
+    return int(limit) if limit.strip().isdecimal() and int(limit) < 2**63 - 1 else math.inf
+
+
 def _accept(
     client: Client,
     name: str,
@@ -82,8 +141,8 @@ def _accept(
 ) -> str:
     """Return the id of the existing topic, after comparing it with the arguments.
 
-    Too few partitions are an error. Other differences only get a warning, because a later step of
-    the same script may have caused them in an earlier run.
+    It is an error if it has too few partitions, or keeps less. Other differences only get a
+    warning, because a later step of the same script may have caused them in an earlier run.
     """
     for _ in attempts(client):  # Another client may have created it a moment ago.
         if topics.describe_each(client, [name]).found:
@@ -102,11 +161,9 @@ def _accept(
         differences.append(f"{counted(len(placed[0]), 'replica')}, not {replication_factor}")
     if placed[: len(replicas)] != [list(one) for one in replicas]:
         differences.append(f"the replicas {placed}")
-    try:
-        actual = configs.values(client, "topic", [name]).one() if config else {}
-    except errors.TopicAuthorizationFailedError as error:
-        _log.info("topic %s exists, and its settings cannot be compared: %s", name, error)
-        actual = dict(config)
+    actual = check_keeps(
+        client, topic, len(replicas[0]) if replicas else replication_factor, config
+    )
     topic_notices.log_unused_retention(name, config, actual)
     differences += [
         f"{setting}={actual.get(setting)}, not {value}"

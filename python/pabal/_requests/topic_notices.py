@@ -13,7 +13,7 @@ from pabal._requests.client import Client
 from pabal._requests.sending import Api, ask
 from pabal.display import duration_text
 
-__all__ = ["log_no_spare_replica", "log_short_retention", "log_unused_retention"]
+__all__ = ["described", "log_no_spare_replica", "log_short_retention", "log_unused_retention"]
 
 _DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
 _MINIMUM = "min.insync.replicas"
@@ -56,10 +56,10 @@ def log_short_retention(client: Client, name: str, settings: Mapping[str, str | 
     retention = (settings.get("retention.ms") or "").strip()
     if not (retention.isdecimal() and int(retention) < _LONG_RETENTION_MS):
         return
-    policy = settings.get(_POLICY) or _described(client, _POLICY, topic=name)
+    policy = settings.get(_POLICY) or described(client, _POLICY, topic=name)
     if policy is not None and "delete" not in policy:
         return
-    if int(retention) < (interval := int(_described(client, _INTERVAL) or _DEFAULT_INTERVAL_MS)):
+    if int(retention) < (interval := int(described(client, _INTERVAL) or _DEFAULT_INTERVAL_MS)):
         log_once(
             f"topic {name} has a retention of {duration_text(int(retention) / 1000)}, but brokers "
             f"delete expired records only every {duration_text(interval / 1000)}; to see them go "
@@ -68,7 +68,7 @@ def log_short_retention(client: Client, name: str, settings: Mapping[str, str | 
         )
 
 
-def _described(client: Client, setting: str, topic: str | None = None) -> str | None:
+def described(client: Client, setting: str, topic: str | None = None) -> str | None:
     """Returns a setting of the topic, or else of one broker; None if this user may not see it."""
     # Under the caller's client id, these requests would use up the faults that a test has injected.
     own = client.at(client.servers, client_id=OWN_CLIENT_ID)

@@ -323,8 +323,8 @@ class BaseCluster(Connected):
         compact : bool
             Keep only the newest record of each key. With ``retention``, that record expires too.
         exist_ok : bool
-            If the topic exists, return it. It is an error if that topic has too few partitions,
-            and a `RuntimeWarning` if it differs from the arguments in another way.
+            If the topic exists, return it. It is an error if that topic has too few partitions or
+            replicas, or keeps less, and a `RuntimeWarning` if it differs in another way.
         replace : bool
             If the topic exists, delete it first, with all its records.
         dry_run : bool
@@ -345,14 +345,18 @@ class BaseCluster(Connected):
         'orders'
         """
         name = text(name, "name")
+        client = self._backend.admin().within(seconds(timeout, "timeout"))
+        properties = topic_properties(config, retention, compact)
+        if retention is not None:
+            _requests.existing_topics.check_retention(client, name, properties, exist_ok=exist_ok)
         if flag(replace, "replace") and not (exist_ok or dry_run):
             self._backend.announce_deletion(name)
         topic_id = _requests.existing_topics.create(
-            self._backend.admin().within(seconds(timeout, "timeout")),
+            client,
             name,
             topic_count(partitions, "partitions"),
             topic_count(replication_factor, "replication_factor"),
-            topic_properties(config, retention, compact),
+            properties,
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
             validate_only=flag(dry_run, "dry_run"),
@@ -361,15 +365,21 @@ class BaseCluster(Connected):
             self._backend.await_new_topic(name, topic_id)
         return self._topic(name, topic_id)
 
-    def delete_topic(self, name: TopicName, *, timeout: Duration = 30.0) -> None:
+    def delete_topic(
+        self, name: TopicName, *, force: bool = False, timeout: Duration = 30.0
+    ) -> None:
         """Delete a topic with all its records.
+
+        The topics in which brokers and services keep their state need ``force``.
 
         Raises
         ------
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        self._backend.delete_topic(text(name, "name"), seconds(timeout, "timeout"))
+        name, limit = text(name, "name"), seconds(timeout, "timeout")
+        _requests.own_topics.guard(self._backend.admin().within(limit), "delete", [name], force)
+        self._backend.delete_topic(name, limit)
 
     def topic(self, name: TopicName) -> Topic:
         """The topic with this name.

@@ -942,10 +942,11 @@ class Topic(TopicHandle):
 
         return TopicConfig(self._admin, self._name)
 
-    def clear(self, *, timeout: Duration = 30.0) -> None:
+    def clear(self, *, force: bool = False, timeout: Duration = 30.0) -> None:
         """Delete all records. The topic keeps its settings, and its offsets continue.
 
         For a compacted topic, ``cleanup.policy`` is changed during the call, as Kafka requires.
+        The topics in which brokers and services keep their state need ``force``.
 
         Examples
         --------
@@ -958,15 +959,16 @@ class Topic(TopicHandle):
         from pabal.tables.clearing import clear
 
         check_may_change(self._login({}), f"clearing {self._name}")
-        clear(self._admin(), self._name, seconds(timeout, "timeout"))
+        clear(self._admin(), self._name, seconds(timeout, "timeout"), force=force)
 
     def add_partitions(
-        self, total: int, *, dry_run: bool = False, timeout: Duration = 30.0
+        self, total: int, *, dry_run: bool = False, force: bool = False, timeout: Duration = 30.0
     ) -> None:
         """Raise the number of partitions to ``total``, and return when each has a leader.
 
         Existing records stay where they are, but keys are spread over the new number of
         partitions: see `pabal.explore`. With ``dry_run``, the brokers only check the request.
+        ``force`` is as in `clear`.
 
         Raises
         ------
@@ -975,6 +977,7 @@ class Topic(TopicHandle):
         """
         admin = self._admin().within(seconds(timeout, "timeout"))
         total, is_trial = whole(total, "total", -INT32, INT32), flag(dry_run, "dry_run")
+        _requests.own_topics.guard(admin, "add partitions to", [self._name], force)
         try:
             _requests.topics.add_partitions(admin, self._name, total, validate_only=is_trial)
         except InvalidPartitionsError as error:
@@ -983,9 +986,11 @@ class Topic(TopicHandle):
             way = f"To add {total} more, write topic.add_partitions(total={count + total})"
             raise InvalidPartitionsError(f"{error} {way}") from None
 
-    def delete(self, *, timeout: Duration = 30.0) -> None:
-        """Delete the topic with all its records."""
-        self._site.delete_topic(self._name, seconds(timeout, "timeout"))
+    def delete(self, *, force: bool = False, timeout: Duration = 30.0) -> None:
+        """Delete the topic with all its records. ``force`` is as in `clear`."""
+        limit = seconds(timeout, "timeout")
+        _requests.own_topics.guard(self._admin().within(limit), "delete", [self._name], force)
+        self._site.delete_topic(self._name, limit)
 
     def __repr__(self) -> str:
         return f"<pabal.Topic {self._name!r} id={self._id}>"

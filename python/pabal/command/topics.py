@@ -29,7 +29,6 @@ from pabal.descriptions import TopicPartition
 from pabal.errors import (
     InvalidConfigError,
     LeaderNotAvailableError,
-    PabalError,
     TopicAlreadyExistsError,
 )
 
@@ -66,7 +65,9 @@ def add_options(parser: CommandParser) -> None:
     )
     _add_retention(create)
     create.add_argument(
-        "--if-not-exists", action="store_true", help="do nothing if the topic exists"
+        "--if-not-exists",
+        action="store_true",
+        help="accept an existing topic, unless it keeps less than you ask for",
     )
 
     listing = parser.add_request("list", "print the names of all topics", _list)
@@ -121,6 +122,12 @@ def add_options(parser: CommandParser) -> None:
 
     delete = parser.add_request("delete", "delete topics and their records", _delete)
     delete.add_argument("names", nargs="+", metavar="TOPIC")
+    for command in (alter, clear, delete):
+        command.add_argument(
+            "--force",
+            action="store_true",
+            help="also if the brokers or a service keep their state in the topic",
+        )
     add_undelete_command(parser)
 
 
@@ -133,6 +140,11 @@ def _create(options: Namespace) -> int:
     if options.retention is not None:
         configs = _with_retention(configs, options.retention, None)
     with connected(options) as admin:
+        if options.retention is not None:
+            with user_errors():
+                _requests.existing_topics.check_retention(
+                    admin, options.name, configs, exist_ok=options.if_not_exists
+                )
         try:
             _requests.topics.create(
                 admin, options.name, options.partitions, options.replication_factor, configs
@@ -142,6 +154,10 @@ def _create(options: Namespace) -> int:
                 raise TopicAlreadyExistsError(
                     f"topic {options.name} already exists; use --if-not-exists to ignore this"
                 ) from error
+            existing = _requests.topics.describe(admin, options.name)
+            _requests.existing_topics.check_keeps(
+                admin, existing, options.replication_factor, configs
+            )
         except InvalidConfigError as error:
             raise with_nearest_setting(error, "topic", configs) from error
         topic = _requests.topics.describe(admin, options.name)
@@ -255,6 +271,8 @@ def _alter(parser: CommandParser, options: Namespace) -> int:
     if not (changes := {name: value for name, value in given.items() if value is not None}):
         parser.error("one of --partitions and --retention is required")
     with connected(options) as admin, nearest_topic(admin, options.name):
+        if "partitions" in changes:
+            _requests.own_topics.guard(admin, "add partitions to", [options.name], options.force)
         if "retention" in changes:
             policy = _requests.configs.describe(admin, "topic", options.name)["cleanup.policy"]
             configs = _with_retention({}, options.retention, policy.value)
@@ -274,12 +292,12 @@ def _clear(options: Namespace) -> int:
     from pabal.tables.clearing import clear  # Slow to import.
 
     with connected(options) as admin:
+        _requests.own_topics.guard(admin, "clear", options.names, options.force)
         for name in options.names:  # With a misspelled name, no topic is cleared.
             with nearest_topic(admin, name):
-                if _requests.topics.describe(admin, name).internal:
-                    raise PabalError(f"cannot clear {name}: the brokers keep their state in it")
+                _requests.topics.describe(admin, name)
         for name in options.names:
-            clear(admin, name, options.timeout)
+            clear(admin, name, options.timeout, force=options.force)
             if not options.json:
                 print(f"cleared {name}")
     return print_json({"cleared": options.names}) if options.json else 0
@@ -287,6 +305,7 @@ def _clear(options: Namespace) -> int:
 
 def _delete(options: Namespace) -> int:
     with connected(options) as admin:
+        _requests.own_topics.guard(admin, "delete", options.names, options.force)
         for name in options.names:
             with nearest_topic(admin, name):
                 _requests.topics.delete(admin, name)

@@ -344,7 +344,7 @@ class Worker(Connectors):
             in_use = connectors._storage.topics if connectors._storage.entries() else ()
             for topic in self._clients.created_topics.difference(in_use):
                 with contextlib.suppress(errors.UnknownTopicOrPartitionError):
-                    admin.delete_topic(topic)
+                    admin.delete_topic(topic, force=True)
 
     def _change(self, edit: Callable[[dict[str, Entry]], object]) -> None:
         super()._change(edit)

@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from pabal._requests.own_topics import keeper_of
+
 __all__ = ["internal_among"]
 
-_OF_SERVICES = re.compile(
-    r"__.*|_schemas|_(confluent|pabal).*|connect-(.*-)?(configs|offsets|status)"
-)
 _OF_STREAMS = re.compile(r".+-.+-(changelog|repartition)")
 
 
@@ -25,4 +24,4 @@ def internal_among(names: Collection[str]) -> set[str]:
     programs = {
         f"{name[: dash.end()]}program" for name in stores for dash in re.finditer("-", name)
     }
-    return {*filter(_OF_SERVICES.fullmatch, names), *stores, *programs.intersection(names)}
+    return {*filter(keeper_of, names), *stores, *programs.intersection(names)}

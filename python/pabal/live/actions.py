@@ -189,6 +189,7 @@ def cut_off(bench: Bench, broker: int) -> Outcome:
 def add_partition(bench: Bench) -> Outcome:
     """Give the topic one more partition."""
     topic, client = bench.subject.topic, _client(bench)
+    _requests.own_topics.guard(client, "add partitions to", [topic], False)
     total = len(_requests.topics.describe(client, topic).partitions) + 1
     _requests.topics.add_partitions(client, topic, total)
     message = f"Added partition {total - 1}. Old records stay, but many keys now go elsewhere."

@@ -15,9 +15,10 @@ from pabal.tables.topic_config import TopicConfig
 _POLICY = "cleanup.policy"
 
 
-def clear(client: Client, topic: str, timeout: float) -> None:
+def clear(client: Client, topic: str, timeout: float, *, force: bool = False) -> None:
     """Move each log start offset to the end of its log, also in a compacted topic."""
     deadline, limited = monotonic() + timeout, client.within(timeout)
+    _requests.own_topics.guard(limited, "clear", [topic], force)
     partitions = _requests.topics.describe(limited, topic).partitions
     ends = {TopicPartition(topic, one.index): LOG_END for one in partitions}
 

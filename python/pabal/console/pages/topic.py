@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pabal._requests.own_topics import keeper_of
 from pabal.console.actions.topics import add_partitions, clear_topic, delete_topic
 from pabal.console.markup.charts import meter
 from pabal.console.markup.elements import Child, tag
@@ -36,7 +37,7 @@ def topic(visit: Visit, topic: str) -> Page:
     """Return the first tab of a topic."""
 
     def panels(described: TopicDescription) -> Child:
-        may_change = delete_topic.is_allowed(visit.source) and not described.internal
+        may_change = delete_topic.is_allowed(visit.source) and not keeper_of(topic)
         return [
             visit.panel("", lambda: _partitions(visit, described)),
             groups_of_topic(visit, topic),

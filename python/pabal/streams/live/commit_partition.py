@@ -55,7 +55,7 @@ def begin(clients: Clients, plan: _core.Plan, *, has_failed_over: bool) -> str:
     at = commit_log.partition_of(plan.id)
     if len(creation.describe(clients, at.topic).partitions) <= at.partition:
         try:
-            clients.admin.create_partitions(at.topic, at.partition + 1)
+            clients.admin.create_partitions(at.topic, at.partition + 1, force=True)
         except errors.InvalidPartitionsError:
             pass  # Another instance was faster.
         except _REFUSALS as error:

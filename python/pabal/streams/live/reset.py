@@ -89,5 +89,5 @@ def delete_topics(clients: Clients, topics: Sequence[str]) -> None:
     admin = clients.admin
     for name in topics:
         with contextlib.suppress(errors.UnknownTopicOrPartitionError):
-            admin.delete_topic(name)
+            admin.delete_topic(name, force=True)
     is_true_by(monotonic() + clients.timeout, lambda: set(topics).isdisjoint(admin.list_topics()))
