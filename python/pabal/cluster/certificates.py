@@ -27,6 +27,7 @@ class CertificateAuthority:
 
     Examples
     --------
+    >>> import tempfile
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     CertificateAuthority(Path(folder), "ca").issue(Path(folder, "alice.pem"), "alice").name
     'alice.pem'
