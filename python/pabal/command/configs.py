@@ -12,6 +12,7 @@ from pabal._requests import Client
 from pabal.command.connection import connected, nearest_topic
 from pabal.command.parser import CommandParser, did_you_mean, name_value_pairs
 from pabal.command.terminal import print_json, print_table
+from pabal.config import BROKER
 from pabal.errors import InvalidConfigError, PabalError
 
 __all__ = ["add_options", "with_nearest_setting"]
@@ -84,11 +85,18 @@ def _alter(options: Namespace, changes: Sequence[tuple[str, str | None]]) -> int
         except InvalidConfigError as error:
             names = (name for name, _ in changes)
             raise with_nearest_setting(error, options.resource, names) from error
+    shown = {name: _shown(name, value) for name, value in changes}
     if options.json:
-        return print_json(dict(changes))
-    for name, value in changes:
+        return print_json(shown)
+    for name, value in shown.items():
         print(f"{name} is back to its default" if value is None else f"{name}={value}")
     return 0
+
+
+def _shown(name: str, value: str | None) -> str | None:
+    """A value, unless it is a password. Listeners and links put a prefix before its name."""
+    secrets = ("password", *(one.name for one in BROKER.values() if one.type == "password"))
+    return "(hidden)" if value is not None and name.endswith(secrets) else value
 
 
 @contextmanager

@@ -117,7 +117,7 @@ class Connectors(Connected):
 
     def config(self, name: str) -> dict[str, Any]:
         """Return the settings of a connector, without its secrets."""
-        return self._entry(name).properties
+        return Secrets().conceal(self._entry(name).properties)
 
     def metrics(self) -> str:
         """Return the figures of all tasks in Prometheus' text format."""

@@ -21,8 +21,8 @@ _REFERENCE = re.compile(r"\$\{(\w+):([^{}]*)\}")
 # What may stand beside the references in a secret setting without being secret itself.
 _FRAME = re.compile(r"(?:(?:Bearer|Basic|Token) )?[\s:'\"]*")
 _SECRET_WORD = (
-    r"(?:password|passwd|pwd|secret|token|credentials?|authorization|signature|user\.info"
-    r"|jaas.config|(?:api|access|account|private|secret).?key)"
+    r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|signature"
+    r"|user\.info|jaas.config|(?:api|access|account|private|secret).?key)"
 )
 _SECRET_NAME = re.compile(rf"{_SECRET_WORD}$", re.IGNORECASE)
 # Up to the next "name=", in case a password with spaces lacks its quotes.
@@ -37,6 +37,15 @@ _PASSWORDS = [
         r"((?:authorization|api.?key)\s*:\s*)([^|,\n]+)",
     )
 ]
+# A webhook's secret is any part of its URL but the host: a user, a folder or a value of the query.
+_WEB_URL = re.compile(
+    r"(https?://)([^\s/?#@:]+(?=@))?((?:\$\{[^{}]*\}|[^\s/?#])*)(\S*)", re.IGNORECASE
+)
+_URL_PART = re.compile(rf"{_REFERENCE.pattern}|(?P<name>[?&;#][\w.-]+=)?(?P<text>[^/?&;#$]+)")
+_SECRET_PARAMETER = re.compile(r"[\W_](?:key|sig|code|auth|pass|hmac|jwt)=$", re.IGNORECASE)
+_PLACEHOLDER = re.compile(r"\{\w+\}")
+# What names are made of, unlike tokens: something short, a number, or words such as newOrders2.
+_PLAIN = re.compile(r".{0,7}|\d+|[A-Z]{1,12}|[A-Z]?[a-z]{2,19}(?:[A-Z][a-z]{1,19})*\d{0,4}")
 # Shorter secrets are hidden only as whole words, or a port of 1 would garble every number.
 _SHORT = 10
 
@@ -121,7 +130,19 @@ class Secrets:
     def _hide_passwords(self, text: str) -> str:
         for pattern in _PASSWORDS:
             text = pattern.sub(lambda match: match[1] + self._hide(match[2]), text)
-        return text
+        return _WEB_URL.sub(self._hide_tokens, text)
+
+    def _hide_tokens(self, url: re.Match[str]) -> str:
+        scheme, user, host, rest = url.groups("")
+        return scheme + self._hide(user) + host + _URL_PART.sub(self._hide_token, rest)
+
+    def _hide_token(self, part: re.Match[str]) -> str:
+        name, text = part["name"] or "", part["text"]
+        if text is None or HIDDEN in text:
+            return part[0]
+        is_named = _SECRET_PARAMETER.search(name) and not _PLACEHOLDER.search(text)
+        is_plain = all(map(_PLAIN.fullmatch, re.split(r"[\W_]+", unquote(text))))
+        return name + self._hide(text) if is_named or not is_plain else part[0]
 
     def _provide(self, match: re.Match[str]) -> str:
         reference, provider, argument = match[0], match[1], match[2]

@@ -54,13 +54,12 @@ def connectors_of(source: Source, group: str) -> Connectors:
 
 def _follow(reading: Reading, group: str, name: str | None) -> Generator[WorkerGroup, None, None]:
     """The client lasts while a page shows the group, so that it reads only new records."""
-    from pabal.connect.config.secrets import Secrets
 
     with connectors_of(reading.source, group) as connectors:
         for _ in real_time.attempts(math.inf, 0.05, 1.0):
             statuses = connectors.statuses()
             # Workers store no secrets, but other programs may write to their topic.
-            settings = Secrets().conceal(connectors.config(name)) if name in statuses else {}
+            settings = connectors.config(name) if name in statuses else {}
             yield WorkerGroup(statuses, settings)
 
 
