@@ -17,7 +17,7 @@ import pytest
 
 from pabal.command.background import BackgroundCluster, clusters
 from pabal.command.cli import main
-from pabal.registry_client import RegistryClient
+from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from support.clients_world import eventually
 from support.manual import read_page
 
@@ -117,7 +117,10 @@ def test_users_tls_topics_and_a_registry(
 
     assert run("cluster up --faults") == printed
     assert RegistryClient(url).register("mugs-value", "int").id == 2
-    assert url in run("cluster status")
+    shown = printed + run("cluster status") + run("cluster status --json")
+    assert registry.url in run("cluster status") and registry.password not in shown
+    with pytest.raises(RegistryUnavailableError, match="401"):
+        RegistryClient(registry.url).request("GET", "/subjects")
     for name, value in json.loads(run("cluster env --user bob --json")).items():
         monkeypatch.setenv(name, value)
     assert "orders" in run("topic list")

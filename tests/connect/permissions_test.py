@@ -16,27 +16,45 @@ from pabal.connect import ConnectorFailed
 PUT = "PUT /connectors/one/config"
 
 
-def test_a_worker_is_open_with_a_warning_unless_it_has_a_limit(
-    cluster: Cluster,
-    tmp_path: Path,
-    caplog: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
+def test_rest_is_confined_to_the_working_directory_by_default(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     config = {"connector.class": "FileStreamSource", "file": str(tmp_path / "in"), "topic": "t"}
     Client(cluster.worker(secret_folders=[tmp_path]))(PUT, config, 400)
-    assert "any file" not in caplog.text
     rest = Client(cluster.worker())
-    assert "any file" in caplog.text
-    rest(PUT, config, 201)
-    rest(PUT, {**CONFIG, "transforms": ["copy:copy"]})
     outside = str(tmp_path.parent / "in")
-    for source in (
+    for refused in (
         {**config, "file": outside},
         {"class": "csv", "path": "..", "topic": "t"},
         {"class": "table", "driver": "sqlite3", "dsn": outside, "tables": "t"},
+        {"class": "lines", "path": outside, "topics": "t"},
+        {"class": "lines", "path": ".ssh/authorized_keys", "topics": "t"},
+        {"class": "lines", "path": "shop.py", "topics": "t"},
     ):
-        assert "data_folders" in rest(PUT, source, 400)["message"]
+        assert "folder" in rest(PUT, refused, 400)["message"]
+    assert "plugin_modules" in rest(PUT, {**CONFIG, "transforms": ["copy:copy"]}, 400)["message"]
+    rest(PUT, config, 201)
+    rest("PUT /connectors/two/config", {"class": "lines", "path": "a/out", "topics": "t"}, 201)
+    monkeypatch.chdir("/")
+    Client(cluster.worker())("PUT /connectors/three/config", config, 400)
+
+
+def test_a_stored_connector_keeps_its_paths_and_its_code(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "worker").mkdir()
+    monkeypatch.chdir(tmp_path / "worker")
+    path = str(tmp_path / "out")
+    config = {"class": "lines", "path": path, "topics": "t", "transforms": ["copy:copy"]}
+    with cluster.worker() as worker:
+        worker.create("one", config)
+        Client(worker)("PATCH /connectors/one/config", {"topics": "u"})
+    rest = Client(cluster.worker())
+    rest(PUT, config)
+    rest(PUT, {**config, "path": f"{path}2"}, 400)
+    rest(PUT, {**config, "transforms": ["copy:deepcopy"]}, 400)
+    rest("PUT /connectors/two/config", config, 400)
 
 
 def test_rest_uses_only_files_in_the_data_folders(

@@ -15,7 +15,7 @@ from connect.samples import Collect, Values
 from pabal import Cluster
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
 from pabal.command.cli import main
-from pabal.connect import ConfigError, Worker
+from pabal.connect import ConfigError, ConnectorFailed, Worker
 from pabal.connect.config.files import read_files
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.config.options import take_options
@@ -156,3 +156,13 @@ def test_confluents_settings_for_a_registry_are_translated() -> None:
     given["key.converter.schema.registry.url"] = "https://other.test"
     with pytest.raises(ConfigError, match="share one client"):
         take_options(KafkaConnectConfig(given), is_sink=True)
+
+
+def test_metrics_without_a_login_show_no_error_texts(worker: Worker) -> None:
+    worker.create("in", Values([1]), transforms=[lambda record: int("a record")])
+    with pytest.raises(ConnectorFailed):
+        worker.wait_until_caught_up(retries=0)
+    assert "a record" in worker.metrics()
+    for url in (worker.serve(http_token="s3cr3t"), worker.serve_metrics()):
+        text = HttpClient({}).request("GET", f"{url}/metrics", timeout=60, parse=bytes.decode)[1]
+        assert "pabal_connect_last_error" in text and "a record" not in text

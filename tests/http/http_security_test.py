@@ -301,21 +301,63 @@ def test_a_response_stays_encrypted_while_the_server_closes(
         assert answer.result() is True
 
 
-def test_an_exposed_port_gets_a_warning(
+@pytest.mark.parametrize("is_loopback", [True, False])
+@pytest.mark.parametrize("uses_cluster_login", [True, False])
+def test_a_port_needs_a_login_on_a_network_or_with_a_login_at_the_cluster(
+    is_loopback: bool,
+    uses_cluster_login: bool,
+    ca: CertificateAuthority,
+    certificate: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def starts(**given: Any) -> bool:
+        try:
+            HttpServer(
+                ROUTES, settings=checked(given), uses_cluster_login=uses_cluster_login
+            ).close()
+        except ValueError as error:
+            assert "needs a login" in str(error) and "--http-open" in str(error)
+            return False
+        return True
+
+    monkeypatch.setattr(server_module, "is_loopback", lambda _: is_loopback)
+    tls = {"http_certificate_file": certificate}
+    for no_login in ({}, tls, {"http_open": False}, {"http_open": "false"}):
+        assert starts(**no_login) == (is_loopback and not uses_cluster_login)
+    assert starts(http_open=True) and starts(http_open="true") and starts(http_token="sesame")
+    assert starts(**tls, http_client_auth="required", http_ca_file=ca.certificate)
+    monitoring_server([], "127.0.0.1", 0).close()
+
+
+def test_an_open_port_still_demands_the_login_that_it_is_given(serve: Serve) -> None:
+    assert response_to(serve(http_open=True, http_token="sesame")).status == 401
+
+
+def test_a_login_that_crosses_a_network_without_tls_gets_a_warning(
     serve: Serve,
     certificate: Path,
     caplog: pytest.LogCaptureFixture,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    serve()
+    serve(http_token="sesame")
     monkeypatch.setattr(server_module, "is_loopback", lambda _: False)
     serve(http_token="sesame", http_certificate_file=certificate)
-    monitoring_server([], "127.0.0.1", 0).close()
+    serve(http_open=True)
     assert caplog.messages == []
-    serve()
-    serve(http_certificate_file=certificate)
     serve(http_token="sesame")
-    assert [text.split()[3] for text in caplog.messages] == ["login,", "login,", "TLS,"]
+    assert [text.split()[3] for text in caplog.messages] == ["TLS,"]
+
+
+def test_probes_need_no_login_and_get_no_error_texts() -> None:
+    health = Response({"status": "unhealthy", "message": "a record"}, 503)
+    routes = [*ROUTES, Route("GET", "/health", lambda _: health)]
+    with HttpServer(routes, settings={"http_token": "sesame"}) as server:
+        response = response_to(server, "GET /health")
+        assert (response.status, response.reason) == (503, '{"status": "unhealthy"}')
+        assert "record" in response_to(server, "GET /health", Authorization="Bearer sesame").reason
+        assert response_to(server, "GET /health", Host="rebound.test").status == 403
+        for request in ("POST /health", "GET /health/../cups", "GET /cups?/health"):
+            assert response_to(server, request).status == 401
 
 
 def test_the_port_for_metrics_shows_no_errors() -> None:

@@ -298,7 +298,7 @@ def test_options_take_precedence_over_the_file(run: Run) -> None:
 
 
 def test_the_registry_logs_in(cluster: pabal.Cluster) -> None:
-    command = [sys.executable, "-m", "pabal", "registry", "--port", "0"]
+    command = [sys.executable, "-m", "pabal", "registry", "--port", "0", "--http-open"]
     command += ["-b", cluster.bootstrap_servers, f"--command-config={cluster.client_properties()}"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as registry:
         try:

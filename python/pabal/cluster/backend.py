@@ -131,6 +131,11 @@ class Backend(ABC):
         )
 
     @property
+    def is_temporary(self) -> bool:
+        """Whether the cluster's data are removed when it is closed."""
+        return False
+
+    @property
     def registry(self) -> str | RegistryClient | None:
         """The registry by which topics decode records: the newest open one, or the given one."""
         urls = (one.url for one in reversed(self.registries) if not one.is_closed)
@@ -143,11 +148,26 @@ class Backend(ABC):
     def start_service(
         self, kind: Callable[..., C], user: str | None, options: Mapping[str, object]
     ) -> C:
-        """Connect a worker, registry or console, which is closed with the cluster."""
+        """Connect a worker or console, which is closed with the cluster."""
         self.check_open()
         service = kind(**self.client_arguments(options, user))
         self.services.append(service.close)
         return service
+
+    def start_registry(self, user: str | None, options: Mapping[str, object]) -> Registry:
+        """Start a schema registry, by which the cluster's topics then decode their records."""
+        from pabal.registry import Registry  # Slow to import.
+
+        self.check_open()
+        arguments: dict[str, Any] = {**options}
+        if user is not None:
+            arguments = self.client_arguments(options, user)
+        # With the cluster in place of its address, the registry arranges the login of its port.
+        arguments["bootstrap_servers"] = self.owner
+        registry = Registry(**arguments)
+        self.services.append(registry.close)
+        self.registries.append(registry)
+        return registry
 
     def close_services(self, keep: Container[object] = ()) -> None:
         """End workers, registries and stream programs, the latest first, even if one fails."""

@@ -270,11 +270,7 @@ class BaseCluster(Connected):
         ...     registry.url
         'http://127.0.0.1:...'
         """
-        from pabal.registry import Registry
-
-        registry = self._backend.start_service(Registry, user, options)
-        self._backend.registries.append(registry)
-        return registry
+        return self._backend.start_registry(user, options)
 
     def console(self, *, user: str | None = None, **options: Any) -> Console:
         """A `pabal.Console` with these options. It ends with the cluster.

@@ -301,6 +301,10 @@ class LocalBackend(Backend):
     ) -> dict[str, Any]:
         return self.logins.client_settings(user, library, listener)
 
+    @property
+    def is_temporary(self) -> bool:
+        return self._directory.is_temporary
+
     def client_arguments(
         self, config: Mapping[str, object], user: str | None = None, listener: str | None = None
     ) -> dict[str, Any]:

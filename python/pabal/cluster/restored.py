@@ -68,11 +68,7 @@ def _restore(backend: LocalBackend, given: Mapping[str, Any]) -> Report:
 
 def _start_registry(backend: LocalBackend) -> None:
     """The topics need it to decode their records, but are of use without it, too."""
-    from pabal.registry import Registry  # Slow to import.
-
     try:
-        backend.registries.append(
-            backend.start_service(Registry, None, {"client_id": OWN_CLIENT_ID})
-        )
+        backend.start_registry(None, {"client_id": OWN_CLIENT_ID})
     except PabalError as error:
         logging.getLogger("pabal").warning("the restored schemas are not served: %s", error)

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 import os
+import secrets
 import signal
 import subprocess
 import sys
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pabal._base.private import write_private
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._base.watchdog import start_time
 from pabal.errors import PabalError
@@ -21,31 +23,46 @@ if TYPE_CHECKING:
 
 __all__ = ["BackgroundRegistry"]
 
+_USER = "pabal"
+
 
 @dataclass
 class BackgroundRegistry:
-    """Its port on 127.0.0.1, its last process, and the start time of that process."""
+    """Its port on 127.0.0.1, its last process, the start time of that, and its password, if any."""
 
     port: int
     pid: int = 0
     born: str = ""
+    password: str = field(default="", repr=False)
 
     @property
     def url(self) -> str:
-        """The address for clients."""
+        """Its address, which may be shown."""
         return f"http://127.0.0.1:{self.port}"
+
+    @property
+    def url_with_login(self) -> str:
+        """The address for clients."""
+        return self.url.replace("://", f"://{_USER}:{self.password}@" if self.password else "://")
 
     @property
     def is_running(self) -> bool:
         """Whether its process is alive."""
         return bool(self.born) and start_time(self.pid) == self.born
 
-    def start(self, folder: Path, login: Login, timeout: float) -> None:
-        """Start it with its files in ``folder``, and return once it serves."""
+    def start(self, folder: Path, login: Login, timeout: float, *, has_users: bool) -> None:
+        """Start it with its files in ``folder``, and return once it serves.
+
+        It asks for a password if the cluster does.
+        """
         from pabal.cluster.client_settings import java_properties_text, settings_for
 
         settings, log = folder / "registry.properties", folder / "registry.log"
-        settings.write_text(java_properties_text(settings_for("java", login)), encoding="ascii")
+        protection = {"http.open": "true"}
+        if has_users:
+            self.password = self.password or secrets.token_hex(16)
+            protection = {"http.username": _USER, "http.password": self.password}
+        write_private(settings, java_properties_text(settings_for("java", login) | protection))
         options = ["--json", f"--port={self.port}", f"--command-config={settings.name}"]
         with log.open("ab") as errors:
             process = subprocess.Popen(

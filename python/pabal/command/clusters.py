@@ -209,7 +209,8 @@ def _start_registry(cluster: BackgroundCluster, wanted_port: int | None, timeout
     registry = cluster.registry or BackgroundRegistry(usual_port)
     if not registry.is_running:
         registry.port = registry.port if wanted_port is None else wanted_port
-        registry.start(cluster.folder, cluster.own_login(), timeout)
+        has_users = bool(cluster.passwords)
+        registry.start(cluster.folder, cluster.own_login(), timeout, has_users=has_users)
         cluster.registry = registry
         cluster.save()
     elif wanted_port not in (None, 0, registry.port):
@@ -309,7 +310,8 @@ def _env(options: Namespace) -> int:
 
     cluster = BackgroundCluster.load(options.name)
     settings = settings_for("librdkafka", cluster.login(options.user))
-    variables = variables_for(options, settings, cluster.registry.url if cluster.registry else None)
+    registry_url = cluster.registry.url_with_login if cluster.registry else None
+    variables = variables_for(options, settings, registry_url)
     if options.json:
         return print_json(variables)
     for name, value in variables.items():

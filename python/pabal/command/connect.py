@@ -244,18 +244,21 @@ def _run(options: Namespace, setup: Setup) -> int:
             plugin_modules=setup.plugin_modules + options.plugin_module,
         ) as worker,
     ):
-        hosting = Hosting(worker)
         if options.rest:
             host, number = options.rest
-            hosting.allow_folders_of(options.files)
+            Hosting(worker).allow_folders_of(options.files)
             with user_errors():
-                url = hosting.serve(host, number, options.allow_host, setup.converters, protection)
+                url = worker.serve(
+                    host,
+                    number,
+                    allowed_hosts=options.allow_host,
+                    converters=setup.converters,
+                    **protection,
+                )
             print(f"REST interface at {url}", file=sys.stderr, flush=True)
         if options.metrics:
             url = worker.serve_metrics(*options.metrics)
             print(f"metrics at {url}/metrics", file=sys.stderr, flush=True)
-        if options.rest:
-            hosting.warn_if_open()  # Scripts take the URLs from the first lines.
         for definition in definitions:
             _start(worker, definition, from_beginning=definition.name in options.resnapshot)
             if options.once and worker.group is not None:

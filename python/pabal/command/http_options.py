@@ -35,8 +35,15 @@ def add_http_options(parser: ArgumentParser, *, client_of: str | None = None) ->
             continue
         option, choices = f"--{name.replace('_', '-')}", HTTP[name].choices or None
         group.add_argument(option, choices=choices, metavar=None if choices else "FILE", help=text)
+    if not client_of:
+        group.add_argument(
+            "--http-open",
+            action="store_const",
+            const=True,
+            help="let a server's port be open to all who reach it, where it would need a login",
+        )
 
 
-def http_options(options: Namespace) -> dict[str, str]:
+def http_options(options: Namespace) -> dict[str, str | bool]:
     """Return the settings that the command line gives."""
-    return {name: value for name in _HELP if (value := getattr(options, name, None)) is not None}
+    return {name: value for name in HTTP if (value := getattr(options, name, None)) is not None}

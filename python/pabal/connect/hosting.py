@@ -12,13 +12,11 @@ class Hosting:
 
     def __init__(self, worker: Worker) -> None:
         self._worker = worker
-        self.serve = worker._serve
-        self.warn_if_open = worker._warn_if_open
         self.store = worker._store
         self.erase = worker._erase
 
     def allow_folders_of(self, files: Sequence[str]) -> None:
-        """Unless the worker is confined, allow REST clients the folders of these files."""
+        """Unless the worker has explicit limits, allow REST clients the folders of these files."""
         self._worker._permissions = self._worker._permissions.beside(files)
 
     def dead_letter_topic(self, name: str) -> str | None:

@@ -19,7 +19,13 @@ from pabal.connect.config.definition import Definition
 from pabal.connect.config.options import Options
 from pabal.connect.config.worker_properties import with_converters
 from pabal.connect.control import Connectors
-from pabal.connect.status import ConnectorExists, ConnectorStatus, TaskStatus, UnknownConnector
+from pabal.connect.status import (
+    ConnectorExists,
+    ConnectorStatus,
+    TaskStatus,
+    UnknownConnector,
+    prometheus_text,
+)
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.http.server import HttpError, Request, Response, Route
 
@@ -106,9 +112,10 @@ class RestInterface:
             return Response({"status": "unhealthy", "message": str(error)}, 500)
         return {"status": "healthy", "message": "the worker is ready to handle requests"}
 
-    def _metrics(self, _: Request) -> Response:
+    def _metrics(self, request: Request) -> Response:
+        text = prometheus_text(self._worker.statuses().values(), with_texts=not request.is_probe)
         headers = {"Content-Type": prometheus.CONTENT_TYPE}
-        return Response(self._worker.metrics().encode(errors="replace"), headers=headers)
+        return Response(text.encode(errors="replace"), headers=headers)
 
     def _list(self, request: Request) -> object:
         statuses = self._worker.statuses()

@@ -132,17 +132,23 @@ class ConnectorStatus:
         return sum(lags) if lags and len(lags) == len(self.tasks) else None
 
 
-def prometheus_text(connectors: Iterable[ConnectorStatus]) -> str:
-    """Return the metrics of all tasks in Prometheus' text format."""
+def prometheus_text(connectors: Iterable[ConnectorStatus], *, with_texts: bool = True) -> str:
+    """Return the metrics of all tasks in Prometheus' text format.
+
+    The labels with the texts of errors can be left out, because these may quote records.
+    """
     return prometheus.text_of(
         (f"pabal_connect_{name}", value, {"connector": connector.name, "task": task.id, **more})
         for connector in connectors
         for task in connector.tasks
-        for name, value, more in _samples(task)
+        for name, value, more in _samples(task, with_texts)
     )
 
 
-def _samples(task: TaskStatus) -> Iterator[tuple[str, float, dict[str, str]]]:
+def _samples(task: TaskStatus, with_texts: bool) -> Iterator[tuple[str, float, dict[str, str]]]:
+    def label(name: str, text: str) -> dict[str, str]:
+        return {name: text[:200]} if with_texts else {}
+
     yield "state", 1, {"state": task.state}
     for name in ("records", "bytes", "rejected", "retries"):
         yield f"{name}_total", getattr(task, name), {}
@@ -151,12 +157,12 @@ def _samples(task: TaskStatus) -> Iterator[tuple[str, float, dict[str, str]]]:
     if task.newest_timestamp is not None:
         yield "newest_record_age_seconds", round(since_1970() - task.newest_timestamp / 1000, 3), {}
     if task.error is not None:
-        yield "last_error", 1, {"error": task.error[:200]}
+        yield "last_error", 1, label("error", task.error)
     yield "problems", len(task.problems), {}
     for name, reason in task.problems.items():
-        yield "problem", 1, {"name": name, "reason": reason[:200]}
+        yield "problem", 1, {"name": name, **label("reason", reason)}
     if task.waiting_for is not None:
-        yield "waiting", 1, {"for": task.waiting_for[:200]}
+        yield "waiting", 1, label("for", task.waiting_for)
     for name, value in task.details.items():
         if type(value) in (int, float):
             yield "detail_" + re.sub(r"[^A-Za-z0-9]", "_", name), value, {}

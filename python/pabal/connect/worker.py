@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import logging
 import os
 import socket
 import threading
@@ -21,6 +20,7 @@ from pabal._base.ending import Stage, interrupted_by_sigterm, register, unregist
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._base.read_only import check_may_change
+from pabal._client.client_security import logs_in
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition, define
@@ -28,7 +28,13 @@ from pabal.connect.config.permissions import Permissions
 from pabal.connect.control import Connectors
 from pabal.connect.entries import Entry, plan
 from pabal.connect.offsets import sink_group
-from pabal.connect.status import ConnectorExists, ConnectorFailed, State, TaskStatus
+from pabal.connect.status import (
+    ConnectorExists,
+    ConnectorFailed,
+    State,
+    TaskStatus,
+    UnknownConnector,
+)
 from pabal.connect.tasks.supervisor import Supervisor
 from pabal.connect.tasks.task import Host
 
@@ -39,8 +45,6 @@ if TYPE_CHECKING:
     from pabal.connect.rest import RestInterface
     from pabal.http.server import HttpServer
     from pabal.http.settings import HttpSettings
-
-_log = logging.getLogger("pabal.connect")
 
 
 @guiding()
@@ -55,13 +59,13 @@ class Worker(Connectors):
         Workers of one group share all its connectors. Without a group, the worker runs only those
         that are created on it.
     data_folders : iterable of path
-        The folders whose files the connectors of REST clients may read and write.
+        The folders whose files the connectors of REST clients may read and write. If you set none
+        of ``data_folders``, ``plugin_modules``, ``secret_folders`` and ``secret_variables``, this
+        is the working directory, without its hidden files and Python modules.
     plugin_modules : iterable of str
-        The modules from which REST clients and the group's config topic may load classes and
-        functions. By default these are the program's own modules; for REST, only those that it has
-        imported. If you set none of ``data_folders``, ``plugin_modules``, ``secret_folders`` and
-        ``secret_variables``, the only limit is that built-in sources read no files outside the
-        working directory.
+        The modules from which REST clients may load classes and functions, besides the installed
+        plugins. By default these are the program's own modules that it has imported. If you set
+        any of those four arguments, the limit holds for the group's config topic too.
     secret_folders, secret_variables, offsets_topic, timeout, **settings
         As for `Connectors`.
 
@@ -172,8 +176,11 @@ class Worker(Connectors):
         """Serve Kafka Connect's REST interface and ``/metrics``, and return the URL.
 
         ``data_folders`` and ``plugin_modules`` limit its clients. The `pabal.http.HttpSettings`,
-        such as ``http_token``, demand a login and turn on TLS. Clients may use ``allowed_hosts``
-        as names of this machine; with a login or TLS, any name will do unless some are given.
+        such as ``http_token``, demand a login and turn on TLS. A login or ``http_open=True`` is
+        needed if ``host`` is not loopback, or if the worker logs in to the cluster.
+
+        Clients may use ``allowed_hosts`` as names of this machine; with a login or TLS, any name
+        will do unless some are given.
         ``converters`` are the settings ``key.converter*`` and ``value.converter*`` of a Kafka
         Connect worker, for connectors that name no converter.
 
@@ -183,29 +190,20 @@ class Worker(Connectors):
         ...     worker.serve()
         'http://127.0.0.1:...'
         """
-        url = self._serve(host, port, allowed_hosts, converters or {}, settings)
-        self._warn_if_open()
-        return url
-
-    def _serve(
-        self,
-        host: str,
-        port: int,
-        allowed_hosts: Iterable[str],
-        converters: Mapping[str, str],
-        settings: Mapping[str, Any],
-    ) -> str:
         from pabal.http.server import HttpServer
         from pabal.http.settings import of_server
 
-        routes, protection = self._rest(converters).routes(), of_server(settings)
-        self._servers.append(
-            HttpServer(
-                routes, host=host, port=port, allowed_hosts=allowed_hosts, settings=protection
-            )
+        server = HttpServer(
+            self._rest(converters or {}).routes(),
+            host=host,
+            port=port,
+            allowed_hosts=allowed_hosts,
+            settings=of_server(settings),
+            uses_cluster_login=logs_in(self._clients.servers, self._clients.client_settings),
         )
+        self._servers.append(server)
         self._serves_rest = True
-        return self._servers[-1].url
+        return server.url
 
     def serve_metrics(self, host: str = "127.0.0.1", port: int = 0) -> str:
         """Serve only ``/metrics`` and ``/health``, without a login or TLS, and return the URL.
@@ -246,13 +244,6 @@ class Worker(Connectors):
         finally:
             super().close()
 
-    def _warn_if_open(self) -> None:
-        if not self._permissions.is_confined:
-            _log.warning(
-                "clients of the REST interface can write any file and run any code as this worker: "
-                "limit them with data_folders (--data-folder) or plugin_modules (--plugin-module)"
-            )
-
     def _rest(self, converters: Mapping[str, str]) -> RestInterface:
         from pabal.connect.rest import Editing, RestInterface
 
@@ -276,15 +267,29 @@ class Worker(Connectors):
             definition.warn_of_changes(define(name, definition.properties, {}, self._new_secrets()))
         return definition
 
-    def _permitted(
-        self, name: str, config: Mapping[str, Any], permissions: Permissions | None = None
-    ) -> Definition:
-        """Like `_checked`, for a configuration that does not come from the worker's owner."""
-        permissions = permissions or self._permissions
-        with fields.checking_imports(permissions.check_import):
+    def _permitted(self, name: str, config: Mapping[str, Any]) -> Definition:
+        """Like `_checked`, for a configuration that comes over REST."""
+        stored, imports = self._replaced(name)
+
+        def check_import(wanted: str) -> None:
+            if wanted not in imports:
+                self._permissions.check_import(wanted)
+
+        with fields.checking_imports(check_import):
             definition = self._checked(name, config, {})
-        definition.check_files(permissions)
+        definition.check_files(self._permissions, stored)
         return definition
+
+    def _replaced(self, name: str) -> tuple[Connector | None, set[str]]:
+        """The stored connector whose files and code a new one may keep, and what it imports."""
+        imports: set[str] = set()
+        if self._permissions.is_explicit or not isinstance(name, str):
+            return None, imports
+        with contextlib.suppress(ConfigError, UnknownConnector):
+            config = self._given_config(name)
+            with fields.checking_imports(imports.add):
+                return define(name, config, {}, self._new_secrets()).connector, imports
+        return None, imports
 
     def _find_class(self, name: str) -> type[Connector]:
         with fields.checking_imports(self._permissions.check_import):
@@ -354,12 +359,16 @@ class Worker(Connectors):
         if entry.owner == self.id:
             with self._creating:
                 return self._definitions[name]
-        is_trusted = not self._permissions.is_confined or self.group is None
+        is_trusted = not self._permissions.is_explicit or self.group is None
         if is_trusted or entry.properties == self._vouched.get(name):
             return super()._define(name, entry)
         # A worker that is started with only its group has imported nothing yet.
         permissions = dataclasses.replace(self._permissions, imports_own_modules=True)
-        return self._permitted(name, entry.properties, permissions)
+        with fields.checking_imports(permissions.check_import):
+            definition = super()._define(name, entry)
+        definition.check_shareable(is_stored=True)
+        definition.check_files(permissions)
+        return definition
 
     def _local_reports(self) -> dict[str, TaskStatus]:
         return self._supervisor.statuses()

@@ -71,7 +71,7 @@ class Server:
             port=port,
             allowed_hosts=names,
             public_url=public_url,
-            is_public=True,
+            settings={"http_open": True},  # The routes with data check the token themselves.
             start_page="/",
         )
         self.origin = self._http.url

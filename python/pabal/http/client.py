@@ -15,13 +15,17 @@ from urllib.parse import unquote, urlsplit
 from pabal.http.logins import Logins, basic_header
 from pabal.http.tls import TLS_SETTINGS, Tls
 
-__all__ = ["AccessError", "HttpClient"]
+__all__ = ["AccessError", "HttpClient", "LoginError"]
 
 _READ_BYTES = 2**20
 
 
 class AccessError(ConnectionError):
     """A request that fails until the settings of the client or of the server change."""
+
+
+class LoginError(AccessError):
+    """The server refuses the token or password, or demands one."""
 
 
 class HttpClient:
@@ -101,7 +105,7 @@ class HttpClient:
                 ) from None
             raise ConnectionError(str(error)) from None
         if status == 401:
-            raise AccessError(
+            raise LoginError(
                 "HTTP 401: the token or password is wrong"
                 if self.has_login or urlsplit(url).username
                 else "HTTP 401: it demands a token or a password"

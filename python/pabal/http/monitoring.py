@@ -5,7 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from pabal.http.server import ANY_HOST, HttpError, HttpServer, Request, Response, Route, is_loopback
+from pabal.http.server import (
+    ANY_HOST,
+    PROBES,
+    HttpError,
+    HttpServer,
+    Request,
+    Response,
+    Route,
+    is_loopback,
+    without_message,
+)
 
 __all__ = ["monitoring_server"]
 
@@ -21,22 +31,20 @@ def monitoring_server(routes: Iterable[Route], host: str, port: int) -> HttpServ
     ...     server.url
     'http://127.0.0.1:...'
     """
-    served = [_without_messages(route) for route in routes if route.path in ("/metrics", "/health")]
+    served = [_without_messages(route) for route in routes if route.path in PROBES]
     # Prometheus uses whichever name its service discovery has found.
     names = () if is_loopback(host) else [ANY_HOST]
-    return HttpServer(served, host=host, port=port, allowed_hosts=names, is_public=True)
+    return HttpServer(
+        served, host=host, port=port, allowed_hosts=names, settings={"http_open": True}
+    )
 
 
 def _without_messages(route: Route) -> Route:
     def handle(request: Request) -> object:
         try:
-            result = route.handler(request)
+            result = route.handler(replace(request, is_probe=True))
         except HttpError as error:
             raise HttpError(error.status, f"{route.path} is not available now") from None
-        response = result if isinstance(result, Response) else Response(result)
-        if not isinstance(response.body, dict):
-            return response
-        body = {name: value for name, value in response.body.items() if name != "message"}
-        return replace(response, body=body)
+        return without_message(result if isinstance(result, Response) else Response(result))
 
     return route._replace(handler=handle)

@@ -3,6 +3,8 @@
 It listens on loopback by default. A web page can reach loopback through the user's browser, which
 would also add a login that it remembers. Therefore requests from other origins are refused, and
 without a login or TLS so are requests for unknown host names (DNS rebinding).
+
+A port shows nobody more than the cluster would: see `lacks_login`.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, unquote
@@ -30,14 +32,27 @@ from pabal._base.real_time import backoff
 from pabal.errors import PabalError
 from pabal.http.logins import Logins
 from pabal.http.proxies import public_url_of
+from pabal.http.settings import demands_login
 from pabal.http.tls import server_tls
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-__all__ = ["ANY_HOST", "HttpError", "HttpServer", "Request", "Response", "Route", "is_loopback"]
+__all__ = [
+    "ANY_HOST",
+    "PROBES",
+    "HttpError",
+    "HttpServer",
+    "Request",
+    "Response",
+    "Route",
+    "is_loopback",
+    "lacks_login",
+    "without_message",
+]
 
 ANY_HOST = "*"
+PROBES = ("/health", "/metrics")  # The routes that need no login.
 
 _MAX_BODY_BYTES = 2**21
 _MAX_DISCARDED_BYTES = 2**26
@@ -65,12 +80,14 @@ class HttpError(PabalError):
 class Request:
     """The query, body and headers of a request. Its methods raise `HttpError` for malformed input.
 
-    The names of the headers are in lower case.
+    The names of the headers are in lower case. The answer to a probe, which comes without a login,
+    must show no records and no texts of errors.
     """
 
     query: Mapping[str, list[str]]
     body: bytes
     headers: Mapping[str, str] = field(default_factory=dict)
+    is_probe: bool = False
 
     def parameter(self, name: str, default: str = "") -> str:
         """Return a parameter of the query."""
@@ -144,8 +161,8 @@ class HttpServer:
         The address of a reverse proxy, which may pass on its path and host name or replace them.
     settings : mapping, optional
         Checked `HttpSettings`.
-    is_public : bool
-        The routes are meant for everyone, so a port without a login gets no warning.
+    uses_cluster_login : bool
+        The routes act with a login at the cluster, so the port needs one even on loopback.
     start_page : str, optional
         The path that links on other sites may lead to. It must reveal and change nothing.
     content_type : str
@@ -167,15 +184,15 @@ class HttpServer:
         allowed_hosts: Iterable[str] = (),
         public_url: str | None = None,
         settings: Mapping[str, Any] | None = None,
-        is_public: bool = False,
+        uses_cluster_login: bool = False,
         start_page: str | None = None,
         content_type: str = "application/json",
     ) -> None:
         settings = settings or {}
         self._logins, self._tls = Logins(settings), server_tls(settings)
         names = items(allowed_hosts, "allowed_hosts")
-        if not names and (self._logins.schemes or self._tls):
-            names = [ANY_HOST]  # A rebinding page has neither the login nor the certificate's name.
+        # A rebinding page has neither the login nor the certificate's name.
+        self._takes_any_name = not names and bool(self._logins.schemes or self._tls)
         self._names = {_name_in(text(name, "a host")) for name in ("localhost", host, *names)}
         self._routes = list(routes)
         self._start_page = start_page
@@ -184,12 +201,26 @@ class HttpServer:
             public_url_of(text(public_url, "public_url"), 0)
         self._listener = _listen(host, whole(port, "port", 0, 65535))
         self.port: int = self._listener.getsockname()[1]
+        address = self._listener.getsockname()[0]
+        self._is_loopback = is_loopback(address)
+        if lacks_login(settings, address, uses_cluster_login):
+            self._listener.close()
+            reason = "its process logs in to the cluster"
+            raise ValueError(
+                f"the HTTP port on {host} needs a login, because "
+                f"{reason if self._is_loopback else 'other machines can reach it'}: set "
+                "http_token_file (--http-token-file) or another login, or http_open=True "
+                "(--http-open) if the port is meant to be open"
+            )
         self.public_url = None if public_url is None else public_url_of(public_url, self.port)
         self._prefix = self.public_url.prefix if self.public_url else ""
         self._scheme = "https" if self._tls else "http"
         self.url = f"{self._scheme}://{f'[{host}]' if ':' in host else host}:{self.port}"
-        if not is_public and not is_loopback(self._listener.getsockname()[0]):
-            self._warn_if_exposed(settings.get("http_client_auth") == "required")
+        if self._logins.schemes and not (self._tls or self._is_loopback):
+            _log.warning(
+                "%s has no TLS, so logins cross the network unencrypted; set http_certificate_file",
+                self.url,
+            )
         self._is_closed = False
         self._pid = os.getpid()
         self._lock = threading.Lock()  # Guards _connections.
@@ -233,19 +264,6 @@ class HttpServer:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def _warn_if_exposed(self, demands_certificates: bool) -> None:
-        if not self._logins.schemes and not demands_certificates:
-            _log.warning(
-                "%s has no login, so everyone who can reach it has all rights; set http_token_file "
-                "or http_password_file",
-                self.url,
-            )
-        elif self._tls is None:
-            _log.warning(
-                "%s has no TLS, so logins cross the network unencrypted; set http_certificate_file",
-                self.url,
-            )
 
     def _accept(self) -> None:
         failures = 0
@@ -313,8 +331,8 @@ class HttpServer:
             path.removeprefix(self._prefix) if f"{path}/".startswith(f"{self._prefix}/") else path
         )
 
-    def _dispatch(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
-        path, query = self._own_path(target) or "/", target.partition("?")[2]
+    def _dispatch(self, method: str, target: str, request: Request) -> Response:
+        path = self._own_path(target) or "/"
         if method == "GET" and target == self._prefix:  # Relative links need the slash.
             return Response(status=307, headers={"Location": f"{self._prefix}/"})
         try:
@@ -326,7 +344,7 @@ class HttpServer:
             if (arguments := route.match(segments)) is None:
                 continue
             if route.method == method:
-                result = route.handler(Request(parse_qs(query), body, headers), **arguments)
+                result = route.handler(request, **arguments)
                 return result if isinstance(result, Response) else Response(result)
             methods.append(route.method)
         # These start with the words of Java's servers, which some clients look for.
@@ -351,9 +369,11 @@ class _Connection(BaseHTTPRequestHandler):
         _log.debug(format, *args)
 
     def _exchange(self) -> None:
+        is_probe = self._is_anonymous_probe()
         try:
-            self._check_sender()
-            self._check_login()
+            self._check_sender(is_probe)
+            if not is_probe:
+                self._check_login()
             body = self._read_body()
         except HttpError as error:
             self.close_connection = True
@@ -363,21 +383,31 @@ class _Connection(BaseHTTPRequestHandler):
         method = "GET" if self.command == "HEAD" else self.command
         headers = {name.lower(): value for name, value in self.headers.items()}
         try:
-            response = self._owner._dispatch(method, self.path, body, headers)
+            request = Request(parse_qs(self.path.partition("?")[2]), body, headers, is_probe)
+            response = self._owner._dispatch(method, self.path, request)
         except HttpError as error:
             response = _refusal(error)
         except Exception:
             _log.exception("%s %r failed", self.command, self.path)
             response = _refusal(HttpError(500, "internal error; see the server's log"))
-        self._send(response)
+        self._send(without_message(response) if is_probe else response)
 
     do_DELETE = do_GET = do_HEAD = do_OPTIONS = do_PATCH = do_POST = do_PUT = _exchange
 
-    def _check_sender(self) -> None:
+    def _is_anonymous_probe(self) -> bool:
+        """Whether this request is served although it lacks the login that the port demands."""
+        if not self._owner._logins.schemes or "Authorization" in self.headers:
+            return False
+        return self.command in ("GET", "HEAD") and self._owner._own_path(self.path) in PROBES
+
+    def _check_sender(self, is_probe: bool) -> None:
         if self._owner._tls and not isinstance(self.connection, ssl.SSLSocket):
             raise HttpError(400, "this port uses TLS: write https:// instead of http://")
         host = self.headers.get("Host", "localhost").lower()
-        if not self._is_known(name := _name_in(host)):
+        # A rebinding page can send a probe, which has no login.
+        may_be_rebound = is_probe and self._owner._is_loopback and not self._owner._tls
+        takes_any_name = self._owner._takes_any_name and not may_be_rebound
+        if not takes_any_name and not self._is_known(name := _name_in(host)):
             raise HttpError(
                 403, f"unknown host name {name!r}: use an IP address, or add it to allowed hosts"
             )
@@ -473,6 +503,28 @@ def is_loopback(host: str) -> bool:
     (True, False)
     """
     return ipaddress.ip_address(host).is_loopback if _is_ip_address(host) else host == "localhost"
+
+
+def lacks_login(settings: Mapping[str, Any], host: str, uses_cluster_login: bool) -> bool:
+    """Return whether a port with these checked `HttpSettings` needs a login, and has none.
+
+    Examples
+    --------
+    >>> lacks_login({}, "127.0.0.1", False), lacks_login({}, "127.0.0.1", True)
+    (False, True)
+    >>> lacks_login({}, "0.0.0.0", False), lacks_login({"http_open": True}, "0.0.0.0", False)
+    (True, False)
+    """
+    needs_login = uses_cluster_login or not is_loopback(host)
+    return needs_login and not (demands_login(settings) or settings.get("http_open"))
+
+
+def without_message(response: Response) -> Response:
+    """Return a response without the text of its error, which may quote records."""
+    if not isinstance(response.body, dict):
+        return response
+    body = {name: value for name, value in response.body.items() if name != "message"}
+    return replace(response, body=body)
 
 
 def _discard_input(connection: socket.socket) -> None:

@@ -12,7 +12,15 @@ from pabal._base.guesses import did_you_mean, nearest
 from pabal._client.client_config import checked_value
 from pabal.settings import Setting, table_of
 
-__all__ = ["HTTP", "HttpSettings", "checked", "of_server", "with_environment"]
+__all__ = [
+    "HTTP",
+    "HttpSettings",
+    "checked",
+    "demands_login",
+    "of_server",
+    "with_environment",
+    "with_token",
+]
 
 _Secret = Annotated[str | None, Setting("secret", None)]
 _Path = Annotated[str | PathLike[str] | None, Setting("path", None)]
@@ -22,7 +30,8 @@ class HttpSettings(TypedDict, total=False):
     """The login and TLS of a registry, of a worker's REST interface, or of a stream program.
 
     A server demands the login, and a client presents it. Every login has all rights. Files are
-    read again when they change.
+    read again when they change. A port needs a login if it is not on loopback, or if its process
+    logs in to the cluster.
 
     ``http_token`` is ``http.token`` in a properties file. Servers and ``pabal streams`` take a
     setting that is not given from the environment, here ``PABAL_HTTP_TOKEN``.
@@ -51,6 +60,9 @@ class HttpSettings(TypedDict, total=False):
         With ``"required"``, a server admits only clients with a certificate of ``http_ca_file``.
     http_min_tls_version : None
         ``"TLSv1.3"`` refuses TLS 1.2. Older versions are always refused.
+    http_open : None
+        True if the port is meant to be open: it then needs no login, and everyone who can reach
+        it has all rights. A login that is given is still demanded.
 
     Examples
     --------
@@ -73,6 +85,7 @@ class HttpSettings(TypedDict, total=False):
         Literal["TLSv1.2", "TLSv1.3"] | None,
         Setting("choice", None, choices=("TLSv1.2", "TLSv1.3")),
     ]
+    http_open: Annotated[bool | None, Setting("bool", None)]
 
 
 HTTP: Mapping[str, Setting] = table_of(HttpSettings)
@@ -152,6 +165,18 @@ def of_server(given: Mapping[str, object]) -> dict[str, Any]:
     return settings
 
 
+def demands_login(settings: Mapping[str, Any]) -> bool:
+    """Return whether checked settings make a server ask for a token, password or certificate."""
+    has_secret = any(names & settings.keys() for names in _ALTERNATIVES)
+    return has_secret or settings.get("http_client_auth") == "required"
+
+
+def with_token(settings: Mapping[str, Any], token: str) -> dict[str, Any]:
+    """Return checked settings with this token in place of their login."""
+    logins = {"http_username"}.union(*_ALTERNATIVES)
+    return {name: settings[name] for name in settings.keys() - logins} | {"http_token": token}
+
+
 def _values(given: Mapping[str, object]) -> dict[str, Any]:
     for name in given.keys() - HTTP.keys():
         raise TypeError(f"there is no setting {name!r} for HTTP{did_you_mean(name, HTTP, 0.5)}")
@@ -159,6 +184,8 @@ def _values(given: Mapping[str, object]) -> dict[str, Any]:
 
 
 def _value(name: str, setting: Setting, given: object) -> object:
+    if setting.kind == "bool" and isinstance(given, str):  # From a file or the environment.
+        given = {"true": True, "false": False}.get(given.strip().lower(), given)
     value = checked_value(name, setting, given)
     # A secret that failed to arrive must not leave the port open, or easy to guess.
     if not str(value).strip():

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import Connected, TopicName, text, topic_name
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import Address, located
-from pabal.http.server import HttpServer
+from pabal._base.local_clusters import Address, backend_of, located
+from pabal._client.client_security import logs_in
+from pabal.http.server import HttpServer, is_loopback, lacks_login
 from pabal.http.settings import of_server
 from pabal.registry.catalog import LEVELS, Catalog
 from pabal.registry.routes import routes
@@ -28,8 +30,10 @@ class Registry(Connected):
 
     Parameters
     ----------
-    bootstrap_servers : str or sequence of str
-        The cluster that stores the schemas.
+    bootstrap_servers : str, sequence of str or Cluster
+        The cluster that stores the schemas. If it is a `pabal.Cluster` with logins, a registry on
+        loopback needs no setting for its port: it is open if the cluster is temporary, and
+        otherwise `url` contains a random password.
     host, port : str, int
         Where to listen; by default a free port on loopback.
     topic : str
@@ -74,6 +78,16 @@ class Registry(Connected):
         names = [name for name in settings if name.startswith("http_")]
         protection = of_server({name: settings.pop(name) for name in names})
         servers, settings = located(bootstrap_servers, settings)
+        uses_login = logs_in(servers, settings)
+        self._login = ""
+        cluster = backend_of(bootstrap_servers)
+        if cluster and is_loopback(host) and lacks_login(protection, host, uses_login):
+            if cluster.is_temporary:  # Tests reach it with other libraries.
+                protection["http_open"] = True
+            else:
+                password = secrets.token_hex(16)
+                protection |= {"http_username": "pabal", "http_password": password}
+                self._login = f"pabal:{password}@"
         with ExitStack() as parts:
             store = Store(servers, topic_name(topic), Catalog(level), limit, settings)
             parts.enter_context(closing(store))
@@ -83,6 +97,7 @@ class Registry(Connected):
                 port=port,
                 allowed_hosts=allowed_hosts,
                 settings=protection,
+                uses_cluster_login=uses_login,
                 content_type="application/vnd.schemaregistry.v1+json",
             )
             self._url = parts.enter_context(server).url
@@ -92,7 +107,7 @@ class Registry(Connected):
     @property
     def url(self) -> str:
         """The address for clients, such as ``http://127.0.0.1:8081``."""
-        return self._url
+        return self._url.replace("://", f"://{self._login}")
 
     @property
     def is_closed(self) -> bool:

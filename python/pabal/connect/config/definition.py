@@ -74,14 +74,14 @@ class Definition:
         adapt = getattr(self.connector, "_for_one_run", None)
         return dataclasses.replace(self, connector=adapt()) if adapt else self
 
-    def check_files(self, permissions: Permissions) -> None:
+    def check_files(self, permissions: Permissions, stored: Connector | None = None) -> None:
         """Raise a `ConfigError` if the connector would use a file that is not allowed."""
         with _explained(self.name, self.secrets):
-            permissions.check_files(self.connector)
+            permissions.check_files(self.connector, stored)
 
-    def check_shareable(self) -> None:
+    def check_shareable(self, *, is_stored: bool = False) -> None:
         """Raise a `ConfigError` unless other workers can run the connector from `properties`."""
-        if hidden := _hidden(self.properties):
+        if not is_stored and (hidden := _hidden(self.properties)):
             reason = (
                 f"{hidden} holds a secret, which is never stored in a topic; "
                 "write ${env:NAME} or ${file:PATH} in its place"

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from pabal.connect.api import ConfigError, Connector, Source
+from pabal.connect.api import ConfigError, Connector
 from pabal.connect.config import catalog, fields
 
 __all__ = ["Permissions"]
@@ -34,8 +34,10 @@ _PLACES = ("path", "uri", "warehouse")
 class Permissions:
     """What the owner of a worker allows others."""
 
-    is_confined: bool = False  # Otherwise only the files that built-in sources read are limited.
+    # The owner has set limits, which hold for the group's topic and for stored connectors too.
+    is_explicit: bool = False
     data_folders: tuple[Path, ...] = ()
+    own_files: tuple[Path, ...] = ()  # The worker's configuration, which may have passwords.
     plugin_modules: tuple[str, ...] = ()
     imports_own_modules: bool = False  # Those that are not installed, such as the owner's scripts.
 
@@ -51,21 +53,20 @@ class Permissions:
             raise TypeError("data_folders and plugin_modules must be lists")
         folders, modules = tuple(Path(one).resolve() for one in data_folders), tuple(plugin_modules)
         if folders or modules or guards_secrets:
-            return cls(True, folders, modules)
+            return cls(True, folders, plugin_modules=modules)
         return cls(False, (Path.cwd(),))
 
     def beside(self, files: Iterable[str]) -> Permissions:
-        """Unless the worker is confined, also allow the folders of its own files."""
-        if self.is_confined:
+        """Unless the limits are explicit, also allow the folders of the worker's own files."""
+        if self.is_explicit:
             return self
-        folders = (Path(file).absolute().parent.resolve() for file in files)
-        return replace(self, data_folders=(*self.data_folders, *folders))
+        paths = [Path(file).absolute() for file in files]
+        folders = (*self.data_folders, *(path.parent.resolve() for path in paths))
+        return replace(self, data_folders=folders, own_files=tuple(map(Path.resolve, paths)))
 
     def check_import(self, name: str) -> None:
         """Raise a `ConfigError` unless ``module:name`` may be used. A refused one is not run."""
         module, _, attribute = name.partition(":")
-        if not self.is_confined:
-            return
         if name in catalog.BUILT_IN.values() or name in catalog.plugins().values():
             return
         if f"{module}.".startswith("pabal.connect."):
@@ -80,38 +81,42 @@ class Permissions:
             origin = getattr(found, "__module__", None) or ""
             if found is None or self._is_listed(origin) or self._is_own(origin):
                 return
-        raise _not_listed(name)
+        raise ConfigError(_not_listed(name))
 
-    def check_files(self, connector: Connector) -> None:
-        """Raise a `ConfigError` if a connector would use a file that is not allowed."""
+    def check_files(self, connector: Connector, stored: Connector | None = None) -> None:
+        """Raise a `ConfigError` if a connector would use a file that is not allowed.
+
+        It may go on using those of the ``stored`` connector that it replaces.
+        """
+        kept = list(self._refusals(stored)) if stored and type(stored) is type(connector) else []
+        for value, reason in self._refusals(connector):
+            if (value, reason) not in kept:
+                raise ConfigError(reason)
+
+    def _refusals(self, connector: Connector) -> Iterator[tuple[str, str]]:
+        """Yield each value that is not allowed, with the reason."""
         settings = fields.given_settings(connector)
-        if not self.is_confined:
-            if isinstance(connector, Source) and catalog.name_of(type(connector)):
-                self._check_source(settings)
-            return
-        if found := _LOADING.search(unquote(str(settings))):
-            raise ConfigError(f"{found[1]} is allowed only in the worker's own files or program")
+        for setting in settings.items():
+            if found := _LOADING.search(unquote(str(dict([setting])))):
+                reason = f"{found[1]} is allowed only in the worker's own files or program"
+                yield str(setting), reason
         driver = settings.get("driver") if catalog.name_of(type(connector)) else None
         if driver == "sqlite3" and settings.get("dsn") and not settings.get("options"):
-            self._check_path(settings["dsn"])
+            yield from self._path_refusals(settings["dsn"])
         elif driver and not (_DRIVERS.fullmatch(driver) or self._is_listed(driver)):
-            raise _not_listed(driver)
+            yield str([settings.get("dsn"), settings.get("options")]), _not_listed(driver)
         is_local = connector.is_local()
         for name, value in _named_values(settings):
             if is_local and ".." in re.split(r"[/\\]", str(value)):
-                raise ConfigError(f"{name} must not contain the folder ..")
+                yield str(value), f"{name} must not contain the folder .."
             # Iceberg takes a warehouse without a scheme as a folder if its catalog is a database.
             is_place = name in _PLACES and (is_local or _has_sql_catalog(settings))
             if is_place or isinstance(value, os.PathLike):
-                self._check_path(value, may_be_remote=not is_local or name != "path")
+                yield from self._path_refusals(value, may_be_remote=not is_local or name != "path")
 
-    def _check_source(self, settings: Mapping[str, Any]) -> None:
-        if "path" in settings:
-            self._check_path(settings["path"])
-        elif str(settings.get("driver")).startswith("sqlite3"):  # Its dsn may be a URI.
-            self._check_path(re.sub(r"^file:|\?.*", "", str(settings.get("dsn", ""))))
-
-    def _check_path(self, given: Any, *, may_be_remote: bool = False) -> None:
+    def _path_refusals(
+        self, given: Any, *, may_be_remote: bool = False
+    ) -> Iterator[tuple[str, str]]:
         text = os.fspath(given)
         if may_be_remote:
             text = re.sub(r"^(sqlite(\+\w+)?:///|file:(//)?)", "", text)
@@ -119,11 +124,22 @@ class Permissions:
                 return
         # Libraries expand these, each in its own way.
         is_plain = not re.match(r"~|\w\w+:", text) and "?" not in text and "%" not in text
-        if not is_plain or not any(map(Path(text).resolve().is_relative_to, self.data_folders)):
-            raise ConfigError(
+        if not is_plain or not self._is_data(Path(text).resolve()):
+            reason = (
                 f"{given} is not a plain path in an allowed folder: name its folder in the "
                 "worker's data_folders, or with --data-folder"
             )
+            yield text, reason
+
+    def _is_data(self, path: Path) -> bool:
+        folders = [folder for folder in self.data_folders if path.is_relative_to(folder)]
+        if self.is_explicit:
+            return bool(folders)
+        # Nobody has chosen these folders for data. A service may well run in / or in a home.
+        if path in self.own_files or path.suffix == ".py":
+            return False
+        inside = (path.relative_to(folder) for folder in folders if folder != folder.parent)
+        return any(not any(part.startswith(".") for part in one.parts) for one in inside)
 
     def _is_listed(self, module: str) -> bool:
         return any(f"{module}.".startswith(f"{listed}.") for listed in self.plugin_modules)
@@ -153,8 +169,8 @@ def _has_sql_catalog(settings: Mapping[str, Any]) -> bool:
     return isinstance(properties, Mapping) and not str(properties.get("uri")).startswith("http")
 
 
-def _not_listed(name: str) -> ConfigError:
-    return ConfigError(
+def _not_listed(name: str) -> str:
+    return (
         f"this worker does not load {name} for others: name the module that defines it in the "
         "worker's plugin_modules, or with --plugin-module"
     )

@@ -74,6 +74,11 @@ class ProgramTopic:
         return sorted({entry["url"] for entry in self._listed("instance").values()})
 
     @property
+    def tokens(self) -> dict[str, str | None]:
+        """By address, the token that each instance has made up for its port, if it has."""
+        return {entry["url"]: entry.get("token") for entry in self._listed("instance").values()}
+
+    @property
     def version(self) -> Version | None:
         """The version that ran last, unless its release did not list it."""
         entry = self._entries.get("version")
@@ -142,9 +147,16 @@ class ProgramTopic:
         joins = {"joins": {"by_key": self.joins_by_key or []}}
         self._write({**joins, **stores, **topics}, self._clients.timeout)
 
-    def set_instance(self, name: str, url: str | None, timeout: float) -> None:
-        """List an instance, or with None remove it."""
-        self._write({f"instance/{name}": None if url is None else {"url": url}}, timeout)
+    def add_instance(self, name: str, url: str, token: str | None) -> None:
+        """List an instance, in place of killed ones that had its address."""
+        listed = self._listed("instance").items()
+        killed: Entries = {f"instance/{one}": None for one, entry in listed if entry["url"] == url}
+        entry = {"url": url, "token": token} if token else {"url": url}
+        self._write({**killed, f"instance/{name}": entry}, self._clients.timeout)
+
+    def remove_instance(self, name: str, timeout: float) -> None:
+        """Remove an instance from the list."""
+        self._write({f"instance/{name}": None}, timeout)
 
     def _listed(self, kind: str) -> dict[str, dict[str, Any]]:
         return {

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import socket
 import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, cast
 from urllib.parse import quote, urlencode, urlsplit
 
-from pabal.http.client import AccessError, HttpClient
+from pabal.errors import PabalError
+from pabal.http.client import AccessError, HttpClient, LoginError
 from pabal.http.server import HttpError
+from pabal.http.settings import with_token
 from pabal.rows.json_values import from_json
 from pabal.streams.reports import Report, StreamsError
 
@@ -24,10 +26,18 @@ def address_without_port() -> str:
 
 
 class Remote:
-    """Requests with the login and the certificates of checked `HttpSettings`."""
+    """Requests with the login and the certificates of checked `HttpSettings`.
 
-    def __init__(self, settings: Mapping[str, Any]) -> None:
+    An instance that refuses that login may have made up a token, which ``listed_tokens`` returns.
+    """
+
+    def __init__(
+        self, settings: Mapping[str, Any], listed_tokens: Callable[[], Mapping[str, str | None]]
+    ) -> None:
         self._client = HttpClient(settings)
+        self._settings = settings
+        self._listed_tokens = listed_tokens
+        self._token_clients: dict[str, HttpClient] = {}  # By URL.
 
     def request(
         self, url: str, method: str, path: Iterable[str], timeout: float, **query: str | int | None
@@ -50,7 +60,7 @@ class Remote:
         if given := {name: value for name, value in query.items() if value is not None}:
             target += "?" + urlencode(given)
         try:
-            status, body = self._client.request(method, target, timeout=timeout, parse=from_json)
+            status, body = self._send(url, method, target, timeout)
             if status == 200:
                 return body
             raise HttpError(status, str(body["message"]))
@@ -58,6 +68,30 @@ class Remote:
             raise StreamsError(f"the instance at {url} cannot be asked: {error}") from None
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise HttpError(503, f"the instance at {url} cannot be reached: {error}") from None
+
+    def _send(self, url: str, method: str, target: str, timeout: float) -> tuple[int, Any]:
+        def send() -> tuple[int, Any]:
+            client = self._token_clients.get(url, self._client)
+            return client.request(method, target, timeout=timeout, parse=from_json)
+
+        try:
+            return send()
+        except LoginError:
+            try:
+                tokens = self._listed_tokens()
+            except PabalError as error:
+                raise ConnectionError(f"its token cannot be read: {error}") from None
+        if token := tokens.get(url):
+            self._token_clients[url] = HttpClient(with_token(self._settings, token))
+        else:
+            self._token_clients.pop(url, None)
+        try:
+            return send()
+        except LoginError:
+            if url in tokens and not token:
+                raise
+            # An instance joins its group a moment before it lists itself.
+            raise ConnectionError("it has not listed its token yet") from None
 
     def reports_of(
         self, urls: Iterable[str], program_id: str, cluster_id: str
