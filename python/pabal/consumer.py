@@ -69,7 +69,9 @@ class Consumer(Connected):
     since : int, str, datetime or timedelta, optional
         Where to start: ``"earliest"``, ``"latest"``, a duration before now such as ``"1h"``, a time
         or an offset. With ``group=``, pass ``"earliest"``, ``"latest"`` or a duration. It then
-        applies only to partitions for which the group has no committed offset.
+        applies only to partitions for which the group has no valid offset. By default, a group
+        starts at the first record. Without a group, only `read` and ``run(until_empty=True)`` do,
+        and other calls get only new records.
     key_deserializer, value_deserializer : str or callable, optional
         Convert the bytes of keys and values to objects, during `poll`; see `pabal.serializers`.
     on_assigned, on_revoked, on_lost : callable, optional
@@ -94,12 +96,7 @@ class Consumer(Connected):
     >>> with pabal.Cluster() as cluster:
     ...     with cluster.producer() as producer:
     ...         _ = producer.send("orders", b"one coffee", key=b"table-7")
-    ...     with pabal.Consumer(
-    ...         "orders",
-    ...         bootstrap_servers=cluster.bootstrap_servers,
-    ...         group="kitchen",
-    ...         since="earliest",
-    ...     ) as consumer:
+    ...     with pabal.Consumer(cluster.bootstrap_servers, "orders", group="kitchen") as consumer:
     ...         [record.value for record in consumer.poll(timeout=10)]
     [b'one coffee']
     """
@@ -134,6 +131,9 @@ class Consumer(Connected):
             raise ValueError("group_id must not be empty; leave it out to read without a group")
         if self._group is not None:
             check_may_change(given, f"a consumer in group {self._group}")
+        is_start_given = self._group is not None or options["auto_offset_reset"] is not None
+        if options["auto_offset_reset"] is None:
+            options["auto_offset_reset"] = "latest" if self._group is None else "earliest"
         self._bootstrap = bootstrap_text(servers)
         options["reports_creation"] = is_connected_to(self._bootstrap)
         listeners = {
@@ -153,7 +153,7 @@ class Consumer(Connected):
             record_deserializer(key_deserializer, "key", _SKIP),
             record_deserializer(value_deserializer, "value", _SKIP),
         )
-        self._poller = Poller(self._core, options, listeners, start, "auto_offset_reset" in given)
+        self._poller = Poller(self._core, options, listeners, start, is_start_given)
         self._runs = ConsumerRuns(self._poller, self._bootstrap, options, spans)
         self._meter = Meter(self._core.outages)
         self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
@@ -215,7 +215,7 @@ class Consumer(Connected):
         """Read exactly these partitions, without joining a group.
 
         With a ``group_id``, reading starts at the group's committed offsets. Partitions without one
-        start where ``auto_offset_reset`` says.
+        start at their first record, or where ``since`` says.
 
         Examples
         --------
@@ -322,8 +322,8 @@ class Consumer(Connected):
 
         Reading continues after the last poll, read or seek, or at the group's committed offset.
         If there is no such position, it begins at the first record, unless you have set
-        ``auto_offset_reset``. After a ``break``, the next call continues with the next record.
-        With ``read_committed``, reading stops before the first open transaction.
+        ``since``. After a ``break``, the next call continues with the next record. Reading stops
+        before the first open transaction, unless the consumer has ``read_uncommitted``.
 
         A consumer with ``group=`` first waits for its partitions. It commits the records that it
         has read, unless ``enable_auto_commit`` is off.
@@ -719,7 +719,7 @@ class Consumer(Connected):
         --------
         >>> producer.send_many("orders", [b"tea", b"cake"], keys=[b"ann", b"ann"]).result()
         2
-        >>> with cluster.consumer("orders", group="kitchen", since="earliest") as consumer:
+        >>> with cluster.consumer("orders", group="kitchen") as consumer:
         ...     consumer.run(lambda order: print(order.value), concurrency=32, until_empty=True)
         b'tea'
         b'cake'

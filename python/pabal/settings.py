@@ -403,16 +403,18 @@ class ConsumerSettings(ClientSettings, total=False):
     ----------
     group_id : None
         The consumer group to join; None to read without a group. Its short name is ``group``.
-    auto_offset_reset : "latest"
+    auto_offset_reset : None
         Where to start reading a partition without a committed offset, or whose committed offset is
         no longer in the log: ``"earliest"``, ``"latest"``, ``"none"`` to raise an error, or a
         `timedelta` for the records of that age at most. Kafka's ``"by_duration:PT1H"`` works, too.
+        None chooses ``"earliest"`` with a group, and ``"latest"`` without one.
     enable_auto_commit : True
         Whether to commit offsets automatically.
     auto_commit_interval_ms : 5_000
         How often offsets are committed automatically.
-    isolation_level : "read_uncommitted"
-        ``"read_committed"`` skips records of aborted transactions and waits for open ones to end.
+    isolation_level : "read_committed"
+        The consumer skips the records of aborted transactions, and waits for open ones to end.
+        With ``"read_uncommitted"``, it gets the records of both.
     max_poll_records : 500
         The most records that one `poll` returns.
     max_poll_interval_ms : 300_000
@@ -459,13 +461,13 @@ class ConsumerSettings(ClientSettings, total=False):
     group_id: Annotated[GroupName | None, Setting("str", None)]
     group: GroupName | None
     auto_offset_reset: Annotated[
-        OffsetReset | timedelta, Setting("reset", "latest", choices=get_args(OffsetReset))
+        OffsetReset | timedelta | None, Setting("reset", None, choices=get_args(OffsetReset))
     ]
     enable_auto_commit: Annotated[bool, Setting("bool", True)]
     auto_commit_interval_ms: Annotated[Milliseconds, Setting("ms", 5_000)]
     auto_commit_interval: Milliseconds | str
     isolation_level: Annotated[
-        IsolationLevel, Setting("choice", "read_uncommitted", choices=get_args(IsolationLevel))
+        IsolationLevel, Setting("choice", "read_committed", choices=get_args(IsolationLevel))
     ]
     max_poll_records: Annotated[int, Setting("int", 500, 1)]
     max_poll_interval_ms: Annotated[Milliseconds, Setting("ms", 300_000, 1)]

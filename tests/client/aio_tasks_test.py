@@ -44,7 +44,7 @@ async def test_calls_pass_a_waiting_poll_without_threads(
     cluster: pabal.Cluster, topic: str
 ) -> None:
     threads = set(threading.enumerate())
-    async with cluster.aio.consumer(topic, group=topic) as consumer:
+    async with cluster.aio.consumer(topic, group=topic, since="latest") as consumer:
         polling = asyncio.create_task(consumer.poll(3600))
         await until(consumer.assignment)
         assert await consumer.position((topic, 0)) == 10

@@ -278,7 +278,7 @@ def test_read_committed_skips_aborted_records(kafka_broker: object) -> None:
         assert values == [b"%d-%d" % (number, part) for number in (0, 2, 4) for part in range(10)]
         assert reader.poll(0.3) == []
         assert reader.lag((topic, 0)) == 0
-    with consumer(servers, topic) as reader:
+    with consumer(servers, topic, isolation_level="read_uncommitted") as reader:
         assert len(read(reader, 61)) == 61
     other.abort_transaction(30)
 

@@ -5,7 +5,7 @@ import logging
 import pytest
 
 from pabal.consumer import poller_of
-from support.clients_world import eventually, fresh
+from support.clients_world import PATIENCE, eventually, fresh
 
 
 def warnings_in(caplog):
@@ -17,7 +17,7 @@ def read(consumer):
 
 
 def poll(consumer):
-    return consumer.poll(0.1)
+    return [record.offset for record in consumer.poll(PATIENCE)]
 
 
 def run(consumer):
@@ -36,30 +36,21 @@ def name(cluster):
     return topic.name
 
 
-def await_skip(consumer, name):
-    """The core fetches ahead, so it may move to the end before the program asks for records."""
-    eventually(lambda: poller_of(consumer).core.states().get((name, 0), [0])[0] == 10)
-
-
-@pytest.mark.parametrize("take", [read, run])
-@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("take", [read, poll, run])
 @pytest.mark.parametrize("joins", [False, True])
-def test_reading_to_the_end_names_the_deleted_offsets(cluster, name, caplog, take, is_late, joins):
+def test_a_group_reads_the_rest_and_names_the_deleted_offsets(cluster, name, caplog, take, joins):
     with cluster.consumer(group=name) as consumer:
         if joins:
             consumer.subscribe(name)
         else:
             consumer.assign([(name, 0)])
-        if is_late:
-            await_skip(consumer, name)
         assert take(consumer) == [6, 7, 8, 9]
     assert warnings_in(caplog) == [f"offsets 2 to 5 of {name}-0 were deleted before they were read"]
 
 
-@pytest.mark.parametrize(("since", "take"), [(None, poll), ("latest", read)])
-def test_a_skip_that_stays_is_announced(cluster, name, caplog, since, take):
-    with cluster.consumer(name, group=name, since=since) as consumer:
-        await_skip(consumer, name)
-        assert take(consumer) == []
+def test_a_skip_that_the_user_has_chosen_is_announced(cluster, name, caplog):
+    with cluster.consumer(name, group=name, since="latest") as consumer:
+        eventually(lambda: poller_of(consumer).core.states().get((name, 0), [0])[0] == 10)
+        assert read(consumer) == []
     (warning,) = warnings_in(caplog)
     assert "skips to offset 10" in warning

@@ -170,7 +170,7 @@ def test_a_skip_to_the_end_is_logged(cluster: pabal.Cluster, topic: str, caplog:
     with cluster.admin() as admin:
         admin.alter_group_offsets(topic, {(topic, 0): 1})
         admin.delete_records({(topic, 0): 2})
-    with cluster.consumer(topic, group=topic) as consumer:
+    with cluster.consumer(topic, group=topic, since="latest") as consumer:
         eventually(lambda: not consumer.poll() and "skips to offset 100" in caplog.text)
 
 

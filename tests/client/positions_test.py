@@ -238,11 +238,11 @@ def test_brokers_get_the_flags_of_a_pattern(cluster: pabal.Cluster) -> None:
         assert len(read(consumer, 1)) == 1
 
 
-def test_lag_includes_open_transactions_by_default(cluster: pabal.Cluster) -> None:
+def test_lag_includes_the_open_transactions_that_are_read(cluster: pabal.Cluster) -> None:
     topic = cluster.create_topic(fresh(), partitions=1).name
     with cluster.producer(transactional_id=topic) as producer, producer.transaction():
         producer.send_many(topic, ["tea"] * 5).result()
-        with cluster.consumer(topic, since="earliest") as consumer:
+        with cluster.consumer(topic, since=0, isolation_level="read_uncommitted") as consumer:
             read(consumer, 1)
             assert consumer.lag((topic, 0)) == 4
 

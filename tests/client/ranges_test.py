@@ -110,7 +110,7 @@ def test_open_and_aborted_transactions(servers: str) -> None:
         producer.send(topic, b"c", partition=0).result()
         consumer.subscribe(topic)
         assert offsets(consumer.read()) == [0, 1]
-        with pabal.Consumer(topic, bootstrap_servers=servers, group=topic) as uncommitted:
+        with pabal.Consumer(servers, topic, isolation_level="read_uncommitted") as uncommitted:
             assert offsets(uncommitted.read()) == [0, 1, 3]
         with pytest.raises(TimeoutError, match=f"{topic}-0 is at offset 3 of 4, and a transaction"):
             list(consumer.read({(topic, 0): ALL}, timeout=2))

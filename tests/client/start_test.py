@@ -1,13 +1,15 @@
-"""What stops at the end starts at the beginning, unless it has a position."""
+"""With the default settings, a reader gets each committed record, and no aborted one."""
 
 import asyncio
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
 import pabal
-from support.clients_world import eventually, fresh, read
+from pabal.command.cli import main
+from support.clients_world import fresh, read
 
 
 def ran(client):
@@ -51,6 +53,7 @@ ALONE = {
     "rows": lambda _, topic: topic.read(),
     "frame": lambda _, topic: topic.to_arrow(),
     "search": lambda _, topic: list(topic.search()),
+    "search by function": lambda _, topic: list(topic.search(lambda _: True)),
 }
 
 
@@ -76,10 +79,9 @@ def test_since_is_a_position(cluster, topic):
 
 def test_a_start_that_fails_does_not_commit_the_end(cluster, topic):
     consumer = cluster.consumer(group=topic.name)
-    consumer.assign([(topic, 0), (topic, 1)])
-    assert sum(map(consumer.position, consumer.assignment())) == 6
-    refusal = pabal.errors.GroupAuthorizationFailedError
-    with cluster.fail("OffsetFetch", error=refusal), pytest.raises(refusal):
+    refusal = pabal.errors.TopicAuthorizationFailedError
+    with cluster.fail("ListOffsets", error=refusal), pytest.raises(refusal):
+        consumer.assign([(topic, 0), (topic, 1)])
         ran(consumer)
     assert len(IN_GROUPS["run"](cluster, topic)) == 6
 
@@ -90,11 +92,53 @@ def test_a_start_waits_an_outage_out(cluster, topic):
     assert len(ran(consumer)) == 6
 
 
-def test_an_endless_consumer_says_once_that_it_skips_records(cluster, topic, caplog):
+@pytest.mark.parametrize("protocol", ["consumer", "classic"])
+def test_an_endless_consumer_of_a_new_group_gets_the_waiting_records(cluster, topic, protocol):
+    with cluster.consumer(topic, group=topic.name, group_protocol=protocol) as consumer:
+        assert len(read(consumer, 6)) == 6
+
+
+def test_a_group_reads_a_partition_that_was_added_in_its_absence(cluster, topic):
+    assert len(IN_GROUPS["read"](cluster, topic)) == 6
+    topic.add_partitions(3)
+    topic.write(["tea"], partition=2)
     with cluster.consumer(topic, group=topic.name) as consumer:
-        eventually(lambda: not consumer.poll() and 'since="earliest"' in caplog.text)
+        assert [record.value for record in read(consumer, 1)] == [b"tea"]
+
+
+def test_an_endless_consumer_without_a_group_starts_at_the_end(cluster, topic):
+    with cluster.consumer(topic) as consumer:
         assert sum(map(consumer.position, consumer.assignment())) == 6
-    topic.write([{"cups": 6}], key="cups")
-    with cluster.consumer(topic, group=topic.name) as consumer:
-        assert len(read(consumer, 1) + consumer.poll(0.2)) == 1
-    assert caplog.text.count("skips the records") == 1
+        assert consumer.poll() == []
+
+
+@pytest.mark.parametrize("reader", [name for name in IN_GROUPS | ALONE if name != "queue"])
+def test_a_reader_gets_a_late_commit_and_no_aborted_record(cluster, topic, reader):
+    with cluster.producer(transactional_id=topic.name) as producer:
+        for end in (producer.abort_transaction, producer.commit_transaction):
+            producer.begin_transaction()
+            producer.send(topic, {"cups": 6}, partition=0).result()
+            end()
+        assert len((IN_GROUPS | ALONE)[reader](cluster, topic)) == 7
+
+
+def test_a_read_waits_for_a_transaction_that_ends_meanwhile(cluster, topic, monkeypatch):
+    monkeypatch.setattr("pabal._client.offset_lookups.MARKER_SECONDS", 3600)
+    with cluster.producer(transactional_id=topic.name) as producer, ThreadPoolExecutor() as pool:
+        with producer.transaction():
+            producer.send(topic, {"cups": 6}, partition=0).result()
+            reading = pool.submit(ALONE["read alone"], cluster, topic)
+            assert wait([reading], timeout=0.2).not_done
+        assert len(reading.result()) == 7
+
+
+def test_kafkas_console_consumer_keeps_kafkas_defaults(cluster, topic, capsys):
+    def count(*options):
+        where = ["--bootstrap-server", cluster.bootstrap_servers, "--topic", topic.name]
+        main(["kafka-console-consumer", *where, *options])
+        return capsys.readouterr().out.count("cups")
+
+    with cluster.producer(transactional_id=topic.name) as producer, producer.transaction():
+        producer.send(topic, {"cups": 6}).result()
+        assert count("--from-beginning", "--max-messages=7", "--timeout-ms=20000") == 7
+    assert count("--group", topic.name, "--timeout-ms=1000") == 0

@@ -30,24 +30,6 @@ def run(pabal_cluster, monkeypatch, capsys):
     return run
 
 
-@pytest.mark.parametrize("in_shell", [False, True])
-def test_the_advice_to_a_new_group_reads_the_records(pabal_cluster, run, caplog, in_shell):
-    topics = [pabal_cluster.create_topic(name, replace=True) for name in ("teas", "cakes")]
-    for topic in topics:
-        topic.write(["order"] * 2)
-    group = f"ann's 반 {in_shell}"
-    with pabal_cluster.consumer(*topics, group=group) as consumer:
-        pabal_cluster.wait_until(lambda: not consumer.poll(0.05) and caplog.messages)
-        assert sum(map(consumer.position, consumer.assignment())) == 4
-    calls, command = re.search(r"call (.*) or run `pabal (.*)`", caplog.messages[0]).groups()
-    if in_shell:
-        run(command)
-    else:
-        eval(calls, {"cluster": pabal_cluster})
-    with pabal_cluster.consumer(*topics, group=group, since="earliest") as consumer:
-        assert len(list(consumer.read())) == 4
-
-
 def test_utf8_is_shown_as_text(pabal_cluster, pabal_topic):
     pabal_topic.write(["라떼" * 500], keys=["민수"], headers={"shop": "서울"})
     report = autopsy(pabal_cluster, [pabal_topic.name])

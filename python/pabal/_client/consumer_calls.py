@@ -143,16 +143,16 @@ def _rejoin(poller: Poller, partitions: Sequence[Partition]) -> Steps[None]:
 
     Waits until these partitions are assigned again, or any partition if none is named.
     """
-    failed_at, deadline = poller.failed_at, monotonic() + poller.call_seconds
-    if not failed_at or poller.in_listener or poller.taker is not None:
+    former, deadline = poller.of_failed_run, monotonic() + poller.call_seconds
+    if not former or poller.in_listener or poller.taker is not None:
         return
     poller.core.expect_poll(math.inf)
     if poller.core.assignment():
         return
-    wanted = failed_at.keys() & topic_partitions(partitions)
+    wanted = former.intersection(topic_partitions(partitions))
     while not (assigned := poller.core.assignment()) or not wanted.issubset(assigned):
         if not (left := time_until(deadline)):
-            topic, index = min(wanted.difference(assigned) or failed_at)
+            topic, index = min(wanted.difference(assigned) or former)
             missing = (
                 f"{topic}-{index} is not assigned to this consumer, which left group "
                 f"{poller.group} after its failed run; if another member has it, stop that one"
@@ -161,12 +161,6 @@ def _rejoin(poller: Poller, partitions: Sequence[Partition]) -> Steps[None]:
         poller.core.expect_poll(math.inf)
         if not (yield from poller.rebalance()):
             yield min(left, LONGEST_WAIT)
-    # A partition without a committed offset would start at its end. It continues where the run has
-    # failed instead.
-    unplaced = sorted(poller.start.unplaced.intersection(assigned))
-    for stored in (yield from answer(poller.core.committed(unplaced, poller.call_seconds))):
-        if stored.offset < 0 <= failed_at.get(stored.partition, -1):
-            poller.seek(stored.partition, failed_at[stored.partition])
 
 
 def offsets_for_times(
@@ -413,7 +407,7 @@ def _release(poller: Poller, limit: float, caller: Worker | None) -> Steps[None]
     """Commit the finished records, and report the partitions as revoked or lost."""
     if poller.group is None:
         return
-    deadline, poller.failed_at = monotonic() + limit, {}
+    deadline, poller.of_failed_run = monotonic() + limit, set()
     poller.holders.end(caller)
     poller.core.take_back(None)  # The listener may commit the positions.
     partitions = poller.core.assignment()

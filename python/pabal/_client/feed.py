@@ -12,7 +12,7 @@ from pabal._base.arguments import LOG_END
 from pabal._base.real_time import is_readable_by, monotonic
 from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.holders import Holder, Worker
-from pabal._client.offset_lookups import list_offsets
+from pabal._client.offset_lookups import list_offsets, settled_ends
 from pabal._client.poller import Partition, Poller, Taker
 from pabal._client.read_positions import finished, handed_out, states
 from pabal._client.steps import Steps, call_plain, run_steps
@@ -61,7 +61,7 @@ class Feed:
         self._listen = call_plain if loop is None else partial(_listen_in, loop)
         self._wait = _wait_as_greenlet if greenlets.are_threads() else _core.Consumer.wait
         self._holder = Holder()
-        self._is_woken = False
+        self._is_woken = self._has_awaited_markers = False
         self._had_partitions_at = self._had_topics_at = self._topics_checked_at = monotonic()
         self.deserialized = self._core.deserialized
         self.report = self._core.outages.report
@@ -165,7 +165,7 @@ class Feed:
         if not has_partitions or any(lags[partition] != 0 for partition in read):
             return False
         try:  # A lag is only as recent as the last fetch.
-            ends = self._run(list_offsets(self._core, read, LOG_END, self._poller.call_seconds))
+            ends = self._ends(read)
         except (errors.RetriableError, errors.BrokerNotAvailableError):
             return False
         positions = {row.partition: row.offset for row in handed_out(self._core)}
@@ -174,6 +174,15 @@ class Feed:
         if missing := self._run(self._poller.subscription.missing_topic()):
             self.report(f"run(until_empty=True) has left out a topic: {missing}")
         return True
+
+    def _ends(self, partitions: list[Partition]) -> dict[Partition, int]:
+        """Wait for markers only once, or a run would never end beside a busy transaction."""
+        limit = self._poller.call_seconds
+        if self._has_awaited_markers:
+            return self._run(list_offsets(self._core, partitions, LOG_END, limit))
+        ends = self._run(settled_ends(self._core, partitions, limit))
+        self._has_awaited_markers = True
+        return ends
 
     def _lags(self) -> dict[Partition, int | None]:
         committed = self._poller.reads_committed
@@ -216,9 +225,7 @@ class Feed:
         Other members can then take over the partitions after a failed run.
         """
         if self._poller.subscription.joins_group:
-            self._poller.failed_at = {
-                partition: state.position for partition, state in states(self._core).items()
-            }
+            self._poller.of_failed_run = set(self._core.assignment())
         self._core.expect_poll(ending.LONGEST)
 
     def _run(self, steps: Steps[T]) -> T:

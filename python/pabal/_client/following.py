@@ -89,24 +89,18 @@ class ConsumerFollower:
             else:
                 self._skip_deleted(change)
 
-    def start_new(
-        self, assigned: list[tuple[str, int]], limit: float
-    ) -> Steps[list[tuple[str, int]]]:
+    def start_new(self, assigned: list[tuple[str, int]], limit: float) -> Steps[None]:
         """Read newly created partitions from the start, unless the group has committed them.
 
         ``auto_offset_reset="latest"`` would skip the records that arrived during the rebalance.
-        Returns the partitions that it has moved.
         """
         self.awaited.difference_update(assigned)
-        moved = []
         if self._may_reset and (new := self._unread.intersection(assigned)):
             self._unread -= new
             for committed in (yield from answer(self._core.committed(list(new), limit))):
                 if committed.offset < 0:
                     with suppress(ValueError):  # The group has removed the member meanwhile.
                         self._core.seek(committed.partition, -1, LOG_START)
-                        moved.append(committed.partition)
-        return moved
 
     def _grow(self, change: Grown) -> None:
         if not self._subscription.includes(change.topic):

@@ -15,7 +15,6 @@ from pabal._client.finished_ahead import PREFIX, FinishedAhead
 from pabal._client.offset_lookups import Partition
 from pabal._client.read_positions import CommittedRevision, ReadPosition, finished, handed_out
 from pabal._client.renewals import Renewals
-from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
 from pabal.descriptions import OffsetAndMetadata
@@ -45,15 +44,9 @@ class OffsetCommits:
     """
 
     def __init__(
-        self,
-        core: _core.Consumer,
-        interval: float | None,
-        timeout: float,
-        start: StartOffsets,
-        renewals: Renewals,
+        self, core: _core.Consumer, interval: float | None, timeout: float, renewals: Renewals
     ) -> None:
         self._core = core
-        self._start = start
         self._renewals = renewals
         self._interval = interval  # In seconds; None without automatic commits.
         self._timeout = timeout
@@ -344,9 +337,9 @@ class OffsetCommits:
             for row in self.described(finished(self._core, self._automatic_revision.value))
             if self._committed.get(row.partition) != (row.offset, row.metadata)
         ]
-        # Until an assignment is carried out, a listener or a read may still choose where to begin.
+        # Until an assignment is carried out, a listener may still choose where to begin.
         kind, partitions = self._core.rebalance() or ("", [])
-        undecided = self._start.moving.union(partitions if kind == "assigned" else [])
+        undecided = set(partitions if kind == "assigned" else [])
         if undecided:
             self._automatic_revision.reset()
         return [row for row in new if row.partition not in undecided]

@@ -9,11 +9,17 @@ from pabal import _core, errors
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.explanations import with_cause
 from pabal._base.positions import Bound, offsets_at, timestamp_of
+from pabal._base.real_time import monotonic, time_until
 from pabal._client.steps import Steps, answer
 
-__all__ = ["Partition", "list_offsets", "offsets_of"]
+__all__ = ["MARKER_SECONDS", "Partition", "list_offsets", "offsets_of", "settled_ends"]
 
 Partition = tuple[str, int]
+
+# Brokers answer a commit before they write its markers, so its records stay hidden for a moment.
+# A reader that stops at the end waits this long for them.
+MARKER_SECONDS = 0.5
+_MARKER_PAUSE = 0.01
 
 
 def list_offsets(
@@ -34,6 +40,19 @@ def list_offsets(
     except errors.OffsetNotAvailableError as error:
         raise with_cause(error) from None
     return dict(zip(partitions, offsets, strict=True))
+
+
+def settled_ends(
+    core: _core.Consumer, partitions: Sequence[Partition], limit: float
+) -> Steps[dict[Partition, int]]:
+    """Return the ends of the readable records, with those of a commit that has just returned."""
+    written = yield from list_offsets(core, partitions, LOG_END, limit, includes_open=True)
+    deadline = monotonic() + MARKER_SECONDS
+    while True:
+        ends = yield from list_offsets(core, partitions, LOG_END, limit)
+        if all(ends[one] >= written[one] for one in partitions) or not time_until(deadline):
+            return ends
+        yield _MARKER_PAUSE
 
 
 def offsets_of(

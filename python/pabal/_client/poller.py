@@ -8,6 +8,7 @@ goes through this module is a *full step*. While no work is due, the poller give
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
@@ -74,7 +75,7 @@ class Poller:
         options: dict[str, Any],
         listeners: Mapping[str, RebalanceListener | None],
         since: Bound | None,
-        is_reset_given: bool,
+        is_start_given: bool,
     ) -> None:
         self.core = core
         self.permit = core.permit
@@ -85,9 +86,9 @@ class Poller:
         self.subscription = Subscription(core, options, since)
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
-        self.start = StartOffsets(core, self.group, is_given=is_reset_given)
+        self.start = StartOffsets(core, is_given=is_start_given)
         self.renewals = Renewals(core, self.call_seconds, has_group=self.group is not None)
-        self.commits = OffsetCommits(core, interval, self.call_seconds, self.start, self.renewals)
+        self.commits = OffsetCommits(core, interval, self.call_seconds, self.renewals)
         self.holders = Holders(
             core, has_group=self.group is not None, repeats_failed_work=commits_itself
         )
@@ -104,7 +105,7 @@ class Poller:
         self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
         self.taker: Taker | None = None
-        self.failed_at: dict[Partition, int] = {}  # The positions at the end of a failed run.
+        self.of_failed_run: set[Partition] = set()  # The partitions at the end of a failed run.
         self._listeners = listeners
         self._listener_call: object = None
         self.is_rebalancing = False
@@ -201,7 +202,7 @@ class Poller:
         """Do the work that is due, and then take what is fetched."""
         ticket = self.permit.expire()
         self.follow()
-        due_at = self.start.keep_up()
+        due_at = 0.0 if self.start.unplaced else math.inf
         if self.taker is not None and self.group is not None:
             yield from self.commits.ahead.load(LONGEST_END)
         if not self.is_closed:
@@ -275,7 +276,7 @@ class Poller:
         self.follow()
         self.core.seek(partition, at, reset_to)
         self.core.finish_before(partition, at)
-        self.start.discard([partition])
+        self.start.unplaced.discard(partition)
         self.commits.ahead.clear(partition)
 
     def rebalance(self) -> Steps[bool]:
@@ -304,8 +305,7 @@ class Poller:
             if kind == "assigned":
                 self._note_new(partitions)
                 self.renewals.note_assignment()
-                new = yield from self.follower.start_new(partitions, self.call_seconds)
-                self.start.discard(new)
+                yield from self.follower.start_new(partitions, self.call_seconds)
             elif self.taker is not None:
                 self.taker.release(partitions)
             if kind == "revoked":
@@ -321,7 +321,7 @@ class Poller:
             self.held.difference_update(partitions)
             self.commits.forget(partitions)
             if kind != "lost":
-                self.failed_at = {}
+                self.of_failed_run = set()
             if kind != "assigned":
                 self.commits.ahead.forget(partitions)
             self.permit.expire()

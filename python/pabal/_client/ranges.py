@@ -16,7 +16,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.holders import POLLS, Worker
-from pabal._client.offset_lookups import Partition, list_offsets
+from pabal._client.offset_lookups import Partition, list_offsets, settled_ends
 from pabal._client.poller import Poller
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._core import Record
@@ -206,7 +206,7 @@ class RangeReader:
         rebalance_count = poller.rebalance_count
         new = list(set(self._core.assignment()).difference(self._stops))
         yield from self._refuse_unknown(new)
-        ends = yield from list_offsets(self._core, new, LOG_END, self._request_seconds)
+        ends = yield from settled_ends(self._core, new, self._request_seconds)
         self._stops = ends | self._stops
         written = {topic for (topic, _), stop in self._stops.items() if stop > 0}
         yield from poller.subscription.warn_of_misspellings({topic for topic, _ in ends} - written)

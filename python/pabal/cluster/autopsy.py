@@ -196,7 +196,9 @@ def _last_records(
     found: list[Record] = []
     try:
         if ranges:
-            with cluster.consumer(client_id=OWN_CLIENT_ID) as consumer:
+            with cluster.consumer(
+                client_id=OWN_CLIENT_ID, isolation_level="read_uncommitted"
+            ) as consumer:
                 found.extend(consumer.read(ranges, timeout=_time_left(deadline)))
     except (PabalError, TimeoutError) as error:
         return found, str(error)

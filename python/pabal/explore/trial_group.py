@@ -130,11 +130,7 @@ class TrialGroup(Connected):
         self._cluster = cluster
         self._group = cluster.group(text(name, "group_id"))
         self._partitions = self._current_partitions()
-        self._config: ConsumerSettings = {
-            "auto_offset_reset": "earliest",
-            "max_poll_records": 1,
-            **config,
-        }
+        self._config: ConsumerSettings = {"max_poll_records": 1, **config}
         self._members: dict[str, _Member] = {}
         self._former: list[_Member] = []
         self._changes: list[tuple[float, str]] = []

@@ -22,7 +22,6 @@ _MOST_KEPT = 4
 _POLL_SECONDS = 1.0
 _ANSWER_SECONDS = 3.0
 _SETTINGS = {
-    "since": "earliest",
     "enable_auto_commit": False,
     "allow_auto_create_topics": False,
     # A broker that is cut off goes on answering, so only new metadata reveals its successor.

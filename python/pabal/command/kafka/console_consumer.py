@@ -14,7 +14,7 @@ from pabal._client.client_config import CONSUMER
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.clients import closed_in_time, consumer_timeouts
 from pabal.command.kafka.formatters import Formatter, formatter_named
-from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
+from pabal.command.kafka.tool import CONSUMER_DEFAULTS, ToolParser, servers_of, tool_parser
 from pabal.command.parser import offset, partition, whole
 from pabal.command.record_output import print_polled
 from pabal.command.terminal import discard_output
@@ -96,7 +96,7 @@ def _settings(options: argparse.Namespace) -> dict[str, Any]:
     if options.isolation_level is not None:
         settings["isolation_level"] = options.isolation_level
     settings.setdefault("client_id", "console-consumer")
-    return consumer_timeouts(options.timeout) | settings
+    return CONSUMER_DEFAULTS | consumer_timeouts(options.timeout) | settings
 
 
 def add_formatting(parser: ToolParser) -> None:

@@ -12,7 +12,7 @@ from datetime import datetime
 from pabal._client.client_config import CONSUMER
 from pabal.command.client_properties import settings_of
 from pabal.command.clients import closed_in_time
-from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
+from pabal.command.kafka.tool import CONSUMER_DEFAULTS, ToolParser, servers_of, tool_parser
 from pabal.command.parser import count, milliseconds, record_size, whole
 from pabal.command.perf import CONSUMER_COLUMNS, MEGABYTE, consumer_row, data_bytes
 from pabal.consumer import Consumer
@@ -67,7 +67,7 @@ def main(arguments: Sequence[str]) -> int:
     """
     options = _parser().parse_args(arguments)
     format_time = _time_format(options.date_format)
-    settings = settings_of(
+    settings = CONSUMER_DEFAULTS | settings_of(
         CONSUMER, options.config, [*options.consumer_property, *options.command_property]
     )
     settings.setdefault("client_id", "perf-consumer-client")

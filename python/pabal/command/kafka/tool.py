@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
 
 __all__ = [
+    "CONSUMER_DEFAULTS",
     "TOOLS",
     "UNREACHABLE",
     "ToolParser",
@@ -51,6 +52,12 @@ __all__ = [
     "tool_parser",
     "topic_pattern",
 ]
+
+# Kafka's defaults, where those of `pabal.Consumer` differ.
+CONSUMER_DEFAULTS: dict[str, Any] = {
+    "auto_offset_reset": "latest",
+    "isolation_level": "read_uncommitted",
+}
 
 # Each is a module of this folder with a `main`: kafka-topics is topics.py.
 TOOLS = (

@@ -43,7 +43,7 @@ _EXAMPLES = {
     'timestamp < "2026-11-21 10:00"': "also partition and offset",
     "value is None": "tombstones",
 }
-_TRANSACTIONS = {"": "Also aborted", "yes": "Only committed"}
+_TRANSACTIONS = {"": "Only committed", "yes": "Also aborted or open"}
 
 
 def page(visit: Visit, topic: str) -> Page:
@@ -75,7 +75,7 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
             field("Until", "until", query.until, placeholder="the end"),
             field("Columns", "columns", query.columns, placeholder="all; or a, b.c"),
             choice("Order", "order", ORDERS, query.order),
-            choice("Transactions", "committed", _TRANSACTIONS, query.committed),
+            choice("Transactions", "aborted", _TRANSACTIONS, query.aborted),
             choice("Format", "format", FORMATS, query.format),
         ),
         tag(

@@ -32,7 +32,7 @@ class Query(NamedTuple):
     until: str = ""
     order: str = ""
     format: str = ""
-    committed: str = ""
+    aborted: str = ""
     columns: str = ""
     rest: str = ""
     run: str = ""
@@ -72,7 +72,7 @@ class Query(NamedTuple):
             "until": _position(self.until.strip(), "end"),
             "start": {int(p): int(at) for p, at in re.findall(r"(\d+)-(\d+)", self.rest)} or None,
             "order": self.order or None,
-            "isolation_level": "read_committed" if self.committed else None,
+            "isolation_level": "read_uncommitted" if self.aborted else None,
         }
         return {name: value for name, value in options.items() if value is not None}
 

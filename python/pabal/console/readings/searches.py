@@ -103,9 +103,17 @@ class Searches:
 def records_at(
     source: Source, topic: str, partition: int, offset: int, **options: Any
 ) -> list[Record]:
-    """Return the records of a partition from an offset on, or raise an error."""
+    """Return the records of a partition from an offset on, or raise an error.
+
+    The user has named the offset, so the record may also be of an aborted or open transaction.
+    """
     running = Search(
-        topic=topic, start={partition: offset}, timeout=TIMEOUT, **source.connection, **options
+        topic=topic,
+        start={partition: offset},
+        isolation_level="read_uncommitted",
+        timeout=TIMEOUT,
+        **source.connection,
+        **options,
     )
     found = list(running)
     if running.report.problems:
