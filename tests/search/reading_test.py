@@ -97,15 +97,15 @@ def test_transactions_leave_gaps_and_hide_records_from_read_committed(any_shelf)
             producer.send(topic, b"%d" % number).result()
             if number < 3:
                 (producer.abort_transaction if number == 1 else producer.commit_transaction)()
-        everything = any_shelf.search()
-        committed = any_shelf.search(isolation_level="read_committed")
+        everything = any_shelf.search(isolation_level="read_uncommitted")
+        committed = any_shelf.search()
         producer.abort_transaction()
     assert (numbers(everything), everything.report.is_complete) == ([3, 2, 1, 0], True)
     assert numbers(committed) == [2, 0]
     assert committed.report.notes == (
         "Open transactions hide at most 1 record from read_committed.",
     )
-    assert numbers(any_shelf.search()) == [3, 2, 1, 0]
+    assert numbers(any_shelf.search()) == [2, 0]
 
 
 @pytest.mark.parametrize("order", ["newest", "oldest"])

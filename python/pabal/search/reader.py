@@ -20,6 +20,7 @@ from pabal._base.plurals import counted
 from pabal._base.positions import Bound, offsets_at
 from pabal._base.real_time import attempts, monotonic
 from pabal._client.interruptions import is_from_handler
+from pabal._client.offset_lookups import MARKER_SECONDS
 from pabal._client.ranges import RangeReader
 from pabal._client.steps import run_steps
 from pabal.admin import Admin
@@ -162,7 +163,10 @@ class Reader(ExitStack):
         if self._isolation_level == "read_committed":
             # The last stable offsets are looked up after the high watermarks. Otherwise records
             # that were written in between would count as hidden by a transaction.
-            ends = self.offsets(marks, LOG_END)
+            for _ in attempts(monotonic() + MARKER_SECONDS):
+                ends = self.offsets(marks, LOG_END)
+                if all(ends[index] >= marks[index] for index in ends):
+                    break
             self._hidden_count = sum(max(0, marks[index] - ends[index]) for index in ends)
         self.high_watermarks = {index: max(marks[index], ends[index]) for index in ends}
         return ends

@@ -80,8 +80,8 @@ class Search:
     unwrap : bool
         Whether the filter sees the rows within the envelopes of Debezium and JsonConverter. The
         records are returned as they are stored.
-    isolation_level : "read_uncommitted" or "read_committed"
-        The first also finds the records of aborted and open transactions.
+    isolation_level : "read_committed" or "read_uncommitted"
+        The second also finds the records of aborted and open transactions.
     registry : str or RegistryClient, optional
         The schema registry, to filter by the fields of Avro, Protobuf and JSON Schema.
     max_bytes : int or None
@@ -129,7 +129,7 @@ class Search:
         partitions: Iterable[int] | None = None,
         key: object = None,
         unwrap: bool = False,
-        isolation_level: IsolationLevel = "read_uncommitted",
+        isolation_level: IsolationLevel = "read_committed",
         registry: str | RegistryClient | None = None,
         max_bytes: int | None = 256 << 20,
         timeout: Duration = 10.0,

@@ -54,7 +54,7 @@ def search_by_polars(
         )
     if (partitions := arguments.get("partitions")) is not None:  # It may be an iterator.
         arguments = arguments | {"partitions": items(partitions, "partitions")}
-    options: Any = {"isolation_level": "read_uncommitted", "on_error": "skip"}
+    options: Any = {"on_error": "skip"}
     options |= {name: arguments[name] for name in arguments.keys() & _SHARED_OPTIONS}
     settings = arguments.keys() & {"bootstrap_servers", *AdminSettings.__annotations__}
     scan = Scan(topic, {name: arguments[name] for name in settings}, None, options, admin)
