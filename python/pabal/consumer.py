@@ -527,9 +527,8 @@ class Consumer(Connected):
     def pause(self, *partitions: Partition | Iterable[Partition]) -> None:
         """Stop returning the records of these partitions until `resume`.
 
-        You can also pass the partitions as one list. Without arguments, the call pauses all
-        assigned partitions and logs a warning, because ``pause(*busy)`` with an empty list would
-        do that by accident.
+        You can also pass the partitions as one list, which may be empty. To pause all, pass
+        `assignment`.
 
         Examples
         --------

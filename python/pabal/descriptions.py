@@ -225,9 +225,9 @@ class GroupPartition:
 
     @property
     def lag(self) -> int | None:
-        """The records after the committed offset, or all records without one. See `Group.lag`."""
-        if self.unread is None and self.committed is not None:
-            return max(0, self.end - self.committed)
+        """The records after the committed offset, or all without one; None if it is unknown."""
+        if self.unread is None and self.committed is not None and self.committed <= self.end:
+            return self.end - self.committed
         return self.unread
 
 

@@ -19,7 +19,6 @@ from pabal._base.arguments import (
 )
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.notices import warn, warn_without_raising
 from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.descriptions import (
@@ -61,7 +60,7 @@ class Group(GroupHandle):
     >>> admin.create_topic("orders")
     >>> group = cluster.group("kitchen")
     >>> group.reset("orders", to="earliest")
-    {('orders', 0): 0}
+    {TopicPartition(topic='orders', partition=0): 0}
     >>> group.state, group.lag
     ('Empty', 0)
     """
@@ -137,12 +136,12 @@ class Group(GroupHandle):
         In a partition without a committed offset, all records count. Transaction markers, aborted
         records and deleted ones do not. It is an upper bound while a transaction is open, for a
         very large lag, and for a user who may not read the topic; `partitions` then says so.
-        An offset that is committed beyond the end of its partition causes a `RuntimeWarning`.
 
         Raises
         ------
         pabal.errors.PabalError
-            If the group has neither an assignment nor an offset, so that its topics are unknown.
+            If the lag is unknown: the group has neither an assignment nor an offset, or it has
+            committed an offset beyond the end of a partition.
         """
         client = self._admin().within()
         group = _requests.groups.describe(client, self._id)
@@ -155,12 +154,13 @@ class Group(GroupHandle):
             )
         for one in partitions:
             if one.committed is not None and one.committed > one.end:
-                warn(
-                    f"group {self._id} has committed offset {one.committed} of "
-                    f"{one.topic}-{one.partition}, beyond its end at {one.end}, so the lag there "
-                    "is unknown and counts as 0: group.reset(to=...) corrects the offset"
+                raise PabalError(
+                    f"the lag of group {self._id} is unknown: it has committed offset "
+                    f"{one.committed} of {one.topic}-{one.partition}, beyond its end at {one.end}; "
+                    "group.reset(to=...) corrects the offset"
                 )
-        return sum(one.lag or 0 for one in partitions)
+        # A share group has no position before its first fetch, so all records count.
+        return sum(one.end if one.lag is None else one.lag for one in partitions)
 
     def wait_until_listening(
         self, *topics: str | Named, members: int = 1, timeout: Duration = 30.0
@@ -223,9 +223,7 @@ class Group(GroupHandle):
         wait = Wait(self._admin, "group.wait_until_committed", timeout)
         names = topic_names(topics)
         wait.until(
-            lambda client: final_commits(
-                client, self._id, names, wait.cluster, is_last=wait.is_last
-            ),
+            lambda client: final_commits(client, self._id, names, wait.cluster),
             f"group {self._id} did not commit all records",
         ).warn_of_omission()
 
@@ -242,11 +240,10 @@ class Group(GroupHandle):
         dry_run: bool = False,
         share: bool = False,
         timeout: Duration = 30.0,
-    ) -> dict[tuple[str, int], int]:
+    ) -> dict[TopicPartition, int]:
         """Move the group's committed offsets, so that it reads records again or skips them.
 
-        Stop the group's members first. If nothing is reset, as for a misspelled group without
-        ``topics``, the call issues a `RuntimeWarning` and returns an empty dict.
+        Stop the group's members first.
 
         Parameters
         ----------
@@ -276,23 +273,24 @@ class Group(GroupHandle):
 
         Returns
         -------
-        dict of (str, int) to int
+        dict of TopicPartition to int
             The new offset of each partition.
 
         Raises
         ------
         pabal.errors.NonEmptyGroupError
-            If there are offsets to reset, and the group has members.
+            If the group has members.
         ValueError
-            If ``to`` is a group of another cluster, or has no offset to copy.
+            If there is nothing to reset, as for a misspelled group without ``topics``. Also if
+            ``to`` is a group of another cluster, or has no offset to copy.
 
         Examples
         --------
-        >>> admin.create_topic("orders", partitions=2)
+        >>> admin.create_topic("orders")
         >>> cluster.group("kitchen").reset("orders", to="earliest")
-        {('orders', 0): 0, ('orders', 1): 0}
+        {TopicPartition(topic='orders', partition=0): 0}
         >>> cluster.group("bar").reset(to=cluster.group("kitchen"))
-        {('orders', 0): 0, ('orders', 1): 0}
+        {TopicPartition(topic='orders', partition=0): 0}
         """
         limit = seconds(timeout, "timeout")
         admin = self._admin()
@@ -308,7 +306,7 @@ class Group(GroupHandle):
             if partitions is None
             else [whole(one, "a partition", 0, INT32) for one in items(partitions, "partitions")]
         )
-        places: dict[tuple[str, int], int] = {}
+        places: dict[TopicPartition, int] = {}
         for topic in [text(one, "a topic") for one in topics or committed]:
             stands = committed.get(topic, {})
             which = chosen if chosen is not None or topics else stands
@@ -321,11 +319,7 @@ class Group(GroupHandle):
             offsets = new_offsets(
                 admin, topic, place, partitions=which, committed=stands, timeout=limit
             )
-            places.update({(topic, partition): at for partition, at in offsets.items()})
-        if not flag(dry_run, "dry_run"):
-            new = {TopicPartition(*place): at for place, at in places.items()}
-            share = flag(share, "share")
-            _requests.group_offsets.write(admin.within(limit), self._id, new, share=share)
+            places.update({TopicPartition(topic, index): at for index, at in offsets.items()})
         if not places:
             reason = (
                 "partitions is empty"
@@ -333,7 +327,10 @@ class Group(GroupHandle):
                 else "the group has no committed offsets. Check its name, or name the topics, as "
                 f'in reset("orders", to={to!r})'
             )
-            warn_without_raising(f"nothing was reset for group {self._id}: {reason}")
+            raise ValueError(f"nothing was reset for group {self._id}: {reason}")
+        if not flag(dry_run, "dry_run"):
+            share = flag(share, "share")
+            _requests.group_offsets.write(admin.within(limit), self._id, places, share=share)
         return places
 
     def _offsets_to_copy(self, target: Client, timeout: float) -> dict[TopicPartition, int]:
@@ -456,11 +453,11 @@ def share_text(partition: SharePartition) -> str:
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
 
 
-def final_commits_of(group: Group, topics: list[str], timeout: float, *, is_last: bool) -> Commits:
+def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits:
     """Look once for the wait of a topic, which may belong to another cluster."""
     client = group._admin().within(timeout)
     try:
-        return final_commits(client, group.id, topics, local_cluster(client), is_last=is_last)
+        return final_commits(client, group.id, topics, local_cluster(client))
     except NotYet as reason:
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 

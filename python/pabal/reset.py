@@ -24,7 +24,7 @@ class Shift:
     --------
     >>> admin.create_topic("orders")
     >>> cluster.group("kitchen").reset("orders", to=Shift(-10))
-    {('orders', 0): 0}
+    {TopicPartition(topic='orders', partition=0): 0}
     """
 
     by: int

@@ -1,6 +1,4 @@
-"""A reset that changes nothing says so, and never raises."""
-
-import warnings
+"""A reset that would change nothing is an error."""
 
 import pytest
 
@@ -8,31 +6,28 @@ from support.clients_world import fresh
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
-def test_a_group_without_offsets_gets_a_warning(cluster, dry_run):
+def test_a_group_without_offsets_needs_topics(cluster, dry_run):
     name = fresh()
-    with pytest.warns(RuntimeWarning, match=f"reset for group {name}: .* no committed") as caught:
-        assert cluster.group(name).reset(to="earliest", dry_run=dry_run) == {}
-    assert [warning.filename for warning in caught] == [__file__]
+    with pytest.raises(ValueError, match=f"reset for group {name}: .* no committed"):
+        cluster.group(name).reset(to="earliest", dry_run=dry_run)
 
 
 def test_a_member_that_has_not_committed_changes_nothing_about_that(cluster):
     topic = cluster.create_topic(fresh())
     topic.write(["tea"])
-    settings = {"group": topic.name, "since": "earliest", "enable_auto_commit": False}
-    with cluster.consumer(topic, **settings) as consumer, cluster.admin() as admin:
+    with cluster.consumer(topic, group=topic.name, enable_auto_commit=False) as consumer:
         assert consumer.poll(20)
-        with pytest.warns(RuntimeWarning, match="name the topics"):
-            assert admin.reset_group_offsets(topic.name, to="earliest") == {}
+        with cluster.admin() as admin, pytest.raises(ValueError, match="name the topics"):
+            admin.reset_group_offsets(topic.name, to="earliest")
 
 
-def test_no_partitions_get_a_warning(cluster):
+def test_no_partitions_are_refused(cluster):
     topic = cluster.create_topic(fresh())
-    with pytest.warns(RuntimeWarning, match="partitions is empty"):
-        assert cluster.group(topic.name).reset(topic, to="earliest", partitions=[]) == {}
+    with pytest.raises(ValueError, match="partitions is empty"):
+        cluster.group(topic.name).reset(topic, to="earliest", partitions=[])
 
 
-def test_the_warning_is_logged_where_warnings_are_errors(cluster, caplog):
-    with warnings.catch_warnings():
-        warnings.simplefilter("error")
-        assert cluster.group(fresh()).reset(to="earliest") == {}
-    assert "nothing was reset" in caplog.text
+def test_the_result_names_its_partitions(cluster):
+    topic = cluster.create_topic(fresh(), partitions=1)
+    (place,) = cluster.group(topic.name).reset(topic, to="earliest")
+    assert (place.topic, place.partition) == (topic.name, 0)

@@ -75,8 +75,8 @@ class Service:
                 threading.Timer(self.plan["delay"], os.kill, (os.getpid(), signal.SIGTERM)).start()
         with suppress(RuntimeError):  # A thread has closed the consumer.
             if self.random.random() < 0.1:
-                self.consumer.pause()
-                self.consumer.resume()
+                self.consumer.pause(self.consumer.assignment())
+                self.consumer.resume(self.consumer.paused())
         return self.random.choice([0, 0, 0.001, 0.01])
 
     def step_back(self, record: pabal.Record) -> tuple[tuple[str, int], int] | None:

@@ -179,7 +179,7 @@ def test_a_commit_that_fails_in_a_rebalance_stalls_nothing(
 ) -> None:
     with member(cluster, topic, heartbeat_interval_ms=50) as consumer:
         read(consumer, 10)
-        consumer.pause()
+        consumer.pause(consumer.assignment())
         refused = cluster.fail("OffsetCommit", error=errors.IllegalGenerationError)
         records: list[pabal.Record] = []
 

@@ -152,9 +152,9 @@ def test_a_pause_keeps_what_was_fetched(cluster: pabal.Cluster) -> None:
     topic.write(["tea"] * 50)
     with cluster.consumer(topic, since="earliest") as consumer:
         for _ in islice(consumer, 50):
-            consumer.pause()
+            consumer.pause(consumer.assignment())
             assert consumer.paused() == [(topic.name, 0)]
-            consumer.resume()
+            consumer.resume(consumer.paused())
     fetches = cluster.requests("Fetch", topic=topic.name)
     assert {fetch.offsets[topic.name, 0] for fetch in fetches} <= {0, 50}
 
@@ -174,14 +174,14 @@ def test_a_partition_that_is_paused_before_its_first_record(cluster: pabal.Clust
 
     def assigned(_: object) -> None:
         consumer.seek_to_beginning()
-        consumer.pause()
+        consumer.pause(consumer.assignment())
 
     with cluster.consumer(topic, group=topic.name, on_assigned=assigned) as consumer:
         for too_early in consumer.seek_to_end, lambda: consumer.seek_to_time("1h"):
             with pytest.raises(RuntimeError, match="in an on_assigned listener"):
                 too_early()
         eventually(lambda: consumer.poll() or consumer.paused())
-        consumer.resume()
+        consumer.resume(consumer.paused())
         assert len(read(consumer, 1)) == 1
 
 
@@ -195,9 +195,10 @@ def test_each_meaning_of_a_pause_has_a_spelling(cluster, caplog):
         consumer.resume(iter(consumer.paused()))
         assert (consumer.paused(), caplog.text) == ([], "")
         consumer.pause(*[])
-        consumer.pause()
+        assert consumer.paused() == []
+        consumer.pause(consumer.assignment())
+        consumer.resume(*[])
         assert len(consumer.paused()) == 2
-    assert caplog.text.count("pause(consumer.assignment())") == 1
 
 
 def test_offsets_and_seeks_take_a_list_of_partitions(cluster):

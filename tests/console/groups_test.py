@@ -45,7 +45,7 @@ def test_the_list_leads_to_a_group_of_any_name(admin, viewer):
     tree = viewer.page("#/groups?groups.sort=-lag", ODD)
     assert [row[:4] for row in rows_of(tree, "groups")] == [
         ["kitchen", "Empty falls behind", "6", "60 min"],
-        [ODD, "Empty beyond the end", "0", "0 s"],
+        [ODD, "Empty beyond the end", "\N{EN DASH}", "\N{EN DASH}"],
     ]
     target = next(one.get("href") for one in tree.iter("a") if one.text == ODD)
     tree = viewer.page(target, "beyond the end of the log")

@@ -90,7 +90,7 @@ def test_offsets_outside_the_log_give_no_negative_or_invented_lag(cluster, admin
     groups = groups_of(admin).groups
     (late,), (ahead,) = groups["late"].positions, groups["ahead"].positions
     assert (late.lag.records, late.deleted) == (4, 4)
-    assert ahead.lag == Lag(0) and "beyond the end" in ahead.note
+    assert ahead.lag is None and "beyond the end" in ahead.note
 
 
 def test_a_deleted_topic_does_not_hide_the_others(cluster, admin):

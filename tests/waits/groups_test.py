@@ -229,11 +229,10 @@ def test_a_subscription_counts_in_any_state(
                 pabal_topic.assert_count(0, after="kitchen", timeout=0)
             pabal_topic.assert_count(0, after="kitchen", inputs=["orders"])
         consumer.close()
-    for timeout in (0, 0.1):
-        with pytest.warns(RuntimeWarning, match="ended without a commit in refunds.*inputs="):
-            pabal_topic.assert_count(0, after="kitchen", timeout=timeout)
-        with pytest.warns(RuntimeWarning, match="ended without a commit in refunds"):
-            pabal_cluster.group("kitchen").wait_until_committed(timeout=timeout)
+    with pytest.raises(TimeoutError, match=r"refunds-0 has no commit.*inputs="):
+        pabal_topic.assert_count(0, after="kitchen", timeout=0)
+    with pytest.raises(TimeoutError, match=r"refunds-0 has no commit.*inputs="):
+        pabal_cluster.group("kitchen").wait_until_committed(timeout=0)
     with pytest.raises(TimeoutError, match="refunds-0 has no commit"):
         pabal_cluster.group("kitchen").wait_until_committed("orders", "refunds", timeout=0)
 
@@ -266,8 +265,10 @@ def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_to
     with pabal_cluster.consumer(orders, **settings) as consumer:
         pabal_cluster.wait_until(lambda: consumer.poll(0.01) or pabal_cluster.requests("Fetch"))
         consumer.commit({("orders", 0): 1})
-        with pytest.warns(RuntimeWarning, match=r"has skipped input.*orders-0 at offset 1"):
+        with pytest.raises(TimeoutError, match=r"has skipped input.*orders-0 at offset 1"):
             pabal_topic.assert_count(0, after="late", timeout=0)
+        with pytest.raises(TimeoutError, match="has skipped input"):
+            pabal_cluster.group("late").wait_until_committed(timeout=0)
         orders.write(["mate"])
         consumer.commit({("orders", 0): 2})
         with pytest.warns(RuntimeWarning, match="has skipped input"):

@@ -16,14 +16,6 @@ def warn(message: str) -> None:
     warnings.warn(message, RuntimeWarning, stacklevel=level)
 
 
-def warn_without_raising(message: str) -> None:
-    """Like `warn`, but log the warning if a filter turns it into an exception."""
-    try:
-        warn(message)
-    except RuntimeWarning:
-        logging.getLogger("pabal").warning("%s", message)
-
-
 @lru_cache(maxsize=1024)
 def log_once(message: str) -> None:
     """Log a warning about a call that may be right, which `warn` would fail in a strict test."""

@@ -208,27 +208,12 @@ def position(poller: Poller, partition: Partition, timeout: Duration) -> Steps[i
     return offset
 
 
-def pause(poller: Poller, arguments: Sequence[Any], is_paused: bool) -> None:
+def pause(poller: Poller, arguments: Sequence[Partitions], is_paused: bool) -> None:
     """Pause or resume partitions for the user."""
-    partitions = _these_or_all(poller, arguments)
-    if not arguments:
-        _warn_of_no_arguments(poller, is_paused)
+    poller.follow()
+    partitions = _named(arguments) if arguments else []
     poller.core.pause(partitions, is_paused)
     poller.held.difference_update(partitions)
-
-
-def _warn_of_no_arguments(poller: Poller, is_paused: bool) -> None:
-    """Warn that the call affects all partitions, although ``pause(*[])`` may mean none."""
-    method = "pause" if is_paused else "resume"
-    if method in poller.warned_methods or not (is_paused or poller.core.paused()):
-        return
-    poller.warned_methods.add(method)
-    logging.getLogger("pabal").warning(
-        "%(method)s() without arguments applies to all partitions that are assigned now "
-        "(%(count)d): write %(method)s(consumer.assignment()) for all, or "
-        "%(method)s(partitions), without a star, for a list that may be empty",
-        {"method": method, "count": len(poller.core.assignment())},
-    )
 
 
 def _named(arguments: Sequence[Any]) -> list[Partition]:

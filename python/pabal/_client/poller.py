@@ -111,7 +111,6 @@ class Poller:
         self.is_rebalancing = False
         self._rebalance_error: Exception | None = None
         self.has_ended = False
-        self.warned_methods: set[str] = set()
 
     def take_records(self, most: int) -> list[Record]:
         """Return the fetched records for a poll."""

@@ -108,17 +108,9 @@ def _assigned(
 
 
 def final_commits(
-    client: Client,
-    group_id: str,
-    topics: Sequence[str],
-    cluster: LocalCluster | None,
-    *,
-    is_last: bool = False,
+    client: Client, group_id: str, topics: Sequence[str], cluster: LocalCluster | None
 ) -> Commits:
-    """Return the committed offsets; raise `NotYet` if there are none, or records follow them.
-
-    If the group may have left input out on purpose, a wait goes on until its last look.
-    """
+    """Return the committed offsets; raise `NotYet` if the group has read nothing, or not all."""
     group, known = _described(client, group_id), cluster.clients if cluster else None
     state = f"it is {group.state} with {counted(len(group.members), 'member')}"
     subscribed = set(topics)
@@ -132,15 +124,12 @@ def final_commits(
     begun = {one.topic for one in partitions if one.committed is not None}
     untouched = {one.topic for one in partitions if not _is_at_end(one)} - begun - set(topics)
     ignored = inputs.changelogs(client, group_id, untouched, known)
-    hint, omissions = "", []
+    hint = ""
     if begun and (doubtful := _listed(sorted(untouched - ignored))):
         hint = (
             f"; if {doubtful} is no input, name those that are: "
             "wait_until_committed(TOPIC), or assert_count(inputs=[TOPIC])"
         )
-        if is_last and not group.members:
-            omissions.append(f"group {group_id} has ended without a commit in {doubtful}{hint}")
-            ignored = untouched
     if wrong := [one for one in partitions if not _is_at_end(one) and one.topic not in ignored]:
         raise NotYet(f"{state}; {_listed(map(_position, wrong))}{hint}")
     commits = {
@@ -155,11 +144,11 @@ def final_commits(
         raise NotYet(f"{state}, and has committed no record of {unread}")
     if known and (skipped := inputs.skipped(client, group_id, commits, known)):
         has_fetched = any(at not in skipped or skipped[at].offset < commits[at] for at in commits)
-        if not has_fetched and not is_last:
+        if not has_fetched:
             raise NotYet(f"it has fetched no record; {_skip_text(group_id, skipped)}")
-        if not has_fetched or not all(gap.is_expected for gap in skipped.values()):
-            omissions.append(_skip_text(group_id, skipped))
-    return Commits(commits, "\n".join(omissions))
+        if not all(gap.is_expected for gap in skipped.values()):
+            return Commits(commits, _skip_text(group_id, skipped))
+    return Commits(commits)
 
 
 def _skip_text(group_id: str, skipped: Mapping[TopicPartition, inputs.Skip]) -> str:

@@ -50,8 +50,6 @@ class Wait:
     ----------
     cluster : LocalCluster or None
         During a look, the cluster if this process has started it.
-    is_last : bool
-        During a look, whether the time is up. A mere doubt must not hold the wait back then.
     """
 
     def __init__(self, admin: Callable[[], Client], call: str, timeout: Duration) -> None:
@@ -61,7 +59,6 @@ class Wait:
         self._deadline = monotonic() + self._timeout
         self._is_located = False
         self.cluster: LocalCluster | None = None
-        self.is_last = False
         self._hint = ""
         if _is_in_task():
             advice = f"{call}() blocks the event loop: write await {call.replace('.', '.aio.')}()"
@@ -83,7 +80,7 @@ class Wait:
         for _ in chain(attempts(self._deadline, longest=pause), [None]):
             if (cancelled := cancellation.get()) and cancelled.is_set():
                 break
-            self.is_last = not self.left
+            is_last = not self.left
             death = first_failure(self.cluster.wait_checks if self.cluster else ())
             try:
                 return look(self._client())
@@ -95,7 +92,7 @@ class Wait:
                 outage = error
             if death is not None:
                 raise death from NotYet(f"{failure}: {outage or seen}")
-            if self.is_last or (outage and not self.left):
+            if is_last or (outage and not self.left):
                 break
         reason = f"{outage}\nBefore that, {seen}" if outage and seen else outage or seen
         raise WaitTimeoutError(f"{failure} within {self._timeout:g} s: {reason}{self._hint}")

@@ -95,7 +95,7 @@ def legend(lags: Iterable[Lag | None]) -> Child:
         not all(lag.is_age_exact or lag.seconds is None for lag in known)
         and "≥ is the age in the partitions that were looked at.",
         not all(lag.is_complete for lag in known)
-        and "+ ? stands for partitions that do not answer.",
+        and "+ ? stands for partitions whose lag is unknown.",
         any(lag.has_uncommitted for lag in known)
         and "+ ? stands for partitions with records but without a committed offset.",
     ]
