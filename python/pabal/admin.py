@@ -702,7 +702,7 @@ class Admin:
         >>> admin.reset_group_offsets("kitchen", "orders", to="earliest")
         {TopicPartition(topic='orders', partition=0): 0}
         """
-        new = self.group(group_id).reset(
+        return self.group(group_id).reset(
             *topics,
             to=to,
             partitions=partitions,
@@ -710,7 +710,6 @@ class Admin:
             share=share,
             timeout=self._limit(timeout),
         )
-        return {TopicPartition(*partition): at for partition, at in new.items()}
 
     def delete_group_offsets(
         self,

@@ -75,13 +75,14 @@ def test_a_topic_is_replaced_only_by_a_valid_one(cluster: Cluster, topic: Topic)
     assert cluster.create_topic(topic.name, 2, replace=True).offsets() == ((0, 0), (0, 0))
 
 
-def test_a_commit_beyond_the_end_is_a_warning(cluster: Cluster, topic: Topic) -> None:
+def test_the_lag_of_a_commit_beyond_the_end_is_unknown(cluster: Cluster, topic: Topic) -> None:
     topic.write(["tea"])
     with cluster.consumer(group=topic.name) as consumer:
         consumer.assign([(topic.name, 0)])
         consumer.commit({(topic.name, 0): 9})
-        with pytest.warns(RuntimeWarning, match=r"offset 9 .* beyond its end at 1"):
-            assert cluster.group(topic.name).lag == 0
+        with pytest.raises(errors.PabalError, match=r"offset 9 .* beyond its end at 1"):
+            _ = cluster.group(topic.name).lag
+        assert cluster.group(topic.name).partitions()[0].lag is None
 
 
 @pytest.mark.parametrize("group", [None, "readers"])

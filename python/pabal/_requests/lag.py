@@ -265,8 +265,10 @@ class Unread:
             offset, unfinished = at.offset, at.unfinished
             if not span or (first := self._first_unread(group, place, span)) is None:
                 lag, note = None, str(self.spans.errors.get(place, ""))
-            elif first >= span.end:
-                lag, note = _NO_LAG, _BEYOND_THE_END if first > span.end else ""
+            elif first > span.end:
+                lag, note = None, _BEYOND_THE_END
+            elif first == span.end:
+                lag, note = _NO_LAG, ""
             else:
                 tally = tallies.get(self._mark(place, first)) or Tally(first, now)
                 lag, note = _lag(tally, range(first, span.end), unfinished, now), tally.refusal
@@ -328,16 +330,12 @@ def _with_deletions(one: Position, at: GroupOffset) -> Position:
 
 
 def _partition(group: GroupDescription, one: Position, span: Span) -> GroupPartition:
-    if group.type == "share" or not one.lag:
+    if group.type == "share":
         return _share_partition(one, span, shares.Work())
     member = one.members[-1] if one.members else None
+    unread, is_exact = one.lag[:2] if one.lag else (None, True)
     return GroupPartition(
-        *one.place,
-        one.committed,
-        span.end,
-        member,
-        unread=one.lag.records,
-        is_exact=one.lag.is_exact,
+        *one.place, one.committed, span.end, member, unread=unread, is_exact=is_exact
     )
 
 

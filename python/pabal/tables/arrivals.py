@@ -113,7 +113,7 @@ class Arrivals:
             commits, busy = None, None
             try:
                 if after is not None:
-                    commits = final_commits_of(after, inputs, client.left, is_last=wait.is_last)
+                    commits = final_commits_of(after, inputs, client.left)
             except NotYet as reason:
                 busy = reason
             self._note_open_transactions(client)
