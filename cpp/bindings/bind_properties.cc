@@ -20,10 +20,6 @@ std::pair<bool, std::string> review_pair(metadata::SettingReview review) {
 
 void bind_properties(py::module_& module) {
     module.def(
-        "decode_text",
-        [](std::string_view content) { return or_value_error(metadata::decode_text(content)); },
-        py::arg("content"));
-    module.def(
         "parse_properties",
         [](std::string_view content) {
             return or_value_error(metadata::parse_properties(content));

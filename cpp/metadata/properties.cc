@@ -37,24 +37,6 @@ bool append_utf16(std::u16string_view units, std::string* text) {
     return true;
 }
 
-// Without a byte order mark, the zero byte of a first character in ASCII reveals UTF-16.
-Result<std::string> without_utf16(std::string_view content) {
-    if (content.size() < 2) return std::string(content);
-    const bool is_big_endian = content.starts_with("\xFE\xFF") || content[0] == '\0';
-    const bool is_little_endian = content.starts_with("\xFF\xFE") || content[1] == '\0';
-    if (is_big_endian == is_little_endian) return std::string(content);
-    std::u16string units;
-    for (std::size_t at = 0; at + 1 < content.size(); at += 2) {
-        const auto first = static_cast<std::uint8_t>(content[at]);
-        const auto second = static_cast<std::uint8_t>(content[at + 1]);
-        units += static_cast<char16_t>(is_big_endian ? first << 8 | second : second << 8 | first);
-    }
-    std::string text;
-    if (content.size() % 2 != 0 || !append_utf16(units, &text))
-        return Error{ErrorCode::invalid_config, "invalid UTF-16; save the file as UTF-8"};
-    return text;
-}
-
 std::string_view after_blanks(std::string_view text) {
     return text.substr(std::min(text.find_first_not_of(property_blanks), text.size()));
 }
@@ -102,11 +84,8 @@ Error error_in_line(std::size_t index, const std::string& what) {
     return {ErrorCode::invalid_config, "line " + std::to_string(index + 1) + ": " + what};
 }
 
-}  // namespace
-
-Result<std::string> decode_text(std::string_view content) {
-    PABAL_TRY_ASSIGN(const std::string bytes, without_utf16(content));
-    std::string_view rest = bytes;
+// Returns the content in UTF-8, with line feeds as line ends. Java's format prescribes Latin-1.
+std::string normalized_text(std::string_view rest) {
     security::skip(&rest, "\xEF\xBB\xBF");
     std::string text;
     while (!rest.empty()) {
@@ -124,10 +103,14 @@ Result<std::string> decode_text(std::string_view content) {
     return text;
 }
 
+}  // namespace
+
 Result<Properties> parse_properties(std::string_view content) {
-    PABAL_TRY_ASSIGN(const std::string text, decode_text(content));
-    if (text.find('\0') != std::string::npos)
-        return Error{ErrorCode::invalid_config, "not a text file in UTF-8, UTF-16 or Latin-1"};
+    const std::string text = normalized_text(content);
+    if (const std::size_t zero = text.find('\0'); zero != std::string::npos) {
+        const auto index = static_cast<std::size_t>(std::ranges::count(text.substr(0, zero), '\n'));
+        return error_in_line(index, "not text, or in UTF-16; save the file as UTF-8");
+    }
     const auto lines = security::split(text, '\n');
     Properties properties;
     for (std::size_t index = 0; index < lines.size(); ++index) {

@@ -22,7 +22,6 @@ from pabal._base.properties import read_properties
         (b"a=1\na=2", {"a": "2"}),
         (b"\xef\xbb\xbfa=\xc3\xa4", {"a": "ä"}),
         (b"a=\xe4", {"a": "ä"}),
-        ("a=ä\r\nb=2".encode("utf-16"), {"a": "ä", "b": "2"}),
         (b"a=\\ud83c\\udf75", {"a": "\N{TEACUP WITHOUT HANDLE}"}),
         (b"\n \n", {}),
         (b"", {}),
@@ -36,8 +35,6 @@ from pabal._base.properties import read_properties
         (b"AAA\\u\\\r\n0050=B\\\\\\\r\nC", {"AAAP": "B\\C"}),
         (b"\xef\xbb\xbf# a=1", {}),
         (b"# \xe4\na=\xc3\xa4", {"a": "ä"}),
-        ("\ufeffa=\U0001f375".encode("utf-16-be"), {"a": "\U0001f375"}),
-        ("a=ä".encode("utf-16-le"), {"a": "ä"}),
     ],
 )
 def test_a_properties_file(data: bytes, expected: dict[str, str], tmp_path: Path) -> None:
@@ -60,9 +57,9 @@ def test_a_malformed_escape_is_refused(tmp_path: Path) -> None:
         (b"a=1,\\\n2\n\\u+123=b", "line 3: the name has a malformed"),
         (b"a=\\ud83c", "a has a malformed"),
         (b"a=\\udf75\\ud83c", "a has a malformed"),
-        ("a=1".encode("utf-16")[:-1], "invalid UTF-16"),
-        ("a=1".encode("utf-32"), "not a text file"),
-        (bytes(64), "not a text file"),
+        ("a=1".encode("utf-16"), "line 1: not text, or in UTF-16"),
+        ("a=1".encode("utf-32"), "not text"),
+        (bytes(64), "not text"),
     ],
 )
 def test_a_refusal_names_the_file_and_the_cause(data: bytes, message: str, tmp_path: Path) -> None:

@@ -21,8 +21,6 @@ SAVED: dict[str, Callable[[str], bytes]] = {
     "byte order mark": lambda text: text.encode("utf-8-sig"),
     "CRLF": lambda text: text.replace("\n", "\r\n").encode(),
     "CR": lambda text: text.replace("\n", "\r").encode(),
-    "UTF-16": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
-    "UTF-16 without a mark": lambda text: text.encode("utf-16-be"),
     "Latin-1": lambda text: text.encode("latin-1"),
     "Latin-1 in a comment": lambda text: b"# gr\xf6\xdfer\n" + text.encode(),
     "blanks": lambda text: text.replace("=", " \t").replace("\n", " \n  ").encode(),

@@ -207,7 +207,7 @@ def test_kafka_configs_of_groups_and_of_all_brokers(run: Run, tmp_path: Path) ->
     ("text", "encoding"),
     [
         ("{},0,2\r\n\r\n", "utf-8-sig"),
-        ("{}\t0\t2\r\n", "utf-16"),
+        ("{}\t0\t2\r\n", "utf-8-sig"),
         ('Topic;Partition;Offset\r"{}";"0";"2";\r;;\r', "ascii"),
         (" {} , 0 , 2 ", "ascii"),
     ],
@@ -237,7 +237,7 @@ def test_a_reset_plan_with_a_bad_line_changes_nothing(
 
 def test_delete_records_names_the_bad_entry(run: Run, tmp_path: Path) -> None:
     entries = '{"topic": "a", "partition": 0, "offset": 1}, {"topic": "a", "Partition": 1}'
-    (tmp_path / "offsets").write_text(f'{{"partitions": [{entries}]}}', "utf-16")
+    (tmp_path / "offsets").write_text(f'{{"partitions": [{entries}]}}', "utf-8-sig")
     refusal = run(f"kafka-delete-records --offset-json-file {tmp_path}/offsets", 1)
     assert "entry 2 has no 'partition'" in refusal
 

@@ -154,7 +154,8 @@ def test_json_that_is_not_understood_is_refused(
 def test_input_may_have_a_byte_order_mark(
     run: Run, pabal_topic: pabal.Topic, encoding: str
 ) -> None:
-    run(f"produce {pabal_topic.name} -K :", "\ufeffann:Käse\r\nbob:上\r\n".encode(encoding))
+    data = "\ufeffann:Käse\r\nbob:上\r\n".encode(encoding)
+    run(f"produce {pabal_topic.name} -K : --encoding {encoding[:6]}", data)
     assert run(f"consume {pabal_topic.name} --format {{key}}={{value}}") == "ann=Käse\nbob=上\n"
 
 
@@ -171,7 +172,7 @@ def test_a_bad_row_of_csv_stops_all(run: Run, pabal_topic: pabal.Topic) -> None:
 
 
 def test_rows_of_csv_become_objects(run: Run, pabal_topic: pabal.Topic) -> None:
-    run(f"produce {pabal_topic.name} -f csv --decimal ,", "zip;sum\r00501;1,50".encode("utf-16"))
+    run(f"produce {pabal_topic.name} -f csv --decimal , --totals skip", b"zip;sum\r00501;1,50\rSum;2")
     assert run(f"consume {pabal_topic.name}") == '{"zip":"00501","sum":1.50}\n'
 
 

@@ -37,8 +37,8 @@ SAVED = {
     "no last end": CLEAN.strip().encode(),
     "mark": CLEAN.encode("utf-8-sig"),
     "utf-16": CLEAN.replace(",", "\t").encode("utf-16"),
-    "utf-16 without mark": CLEAN.encode("utf-16-be"),
-    "windows": CLEAN.encode("cp1252"),
+    "utf-16-be": CLEAN.encode("utf-16-be"),
+    "cp1252": CLEAN.encode("cp1252"),
     "bar": CLEAN.replace(",", "|").encode(),
     "sep": ("sep=:\n" + CLEAN.replace(",", ":")).encode(),
     "german": GERMAN.encode(),
@@ -53,11 +53,13 @@ SAVED = {
     "many empty rows": (",,,\n" * 300 + CLEAN).encode(),
     "empty first column": "".join(f",{line}" for line in CLEAN.splitlines(True)).encode(),
     "total": (CLEAN + "Total,,1234.5,\n").encode(),
-    "mac": CLEAN.replace("\n", "\r").encode("mac_roman"),
+    "mac_roman": CLEAN.replace("\n", "\r").encode("mac_roman"),
     "formulas": CLEAN.replace("Käse €", '="Käse €"').encode(),
     "two marks": ("\N{BYTE ORDER MARK}" + CLEAN).encode("utf-8-sig"),
     "gzip": gzip.compress(CLEAN.encode()),
 }
+NEEDED = {name: {"encoding": name} for name in ("utf-16", "utf-16-be", "cp1252", "mac_roman")}
+NEEDED["total"] = {"totals": "skip"}
 
 
 @pytest.fixture
@@ -85,7 +87,7 @@ def append(path: Path, data: bytes) -> None:
 @pytest.mark.parametrize("form", SAVED)
 def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> None:
     path.write_bytes(SAVED[form])
-    reader = csv_reader(path, key=["id"])
+    reader = csv_reader(path, key=["id"], **NEEDED.get(form, {}))
     records = reader.read()
     assert [record.value for record in records] == ROWS
     assert [record.key for record in records] == [{"id": 1}, {"id": 2}]
@@ -165,16 +167,14 @@ def test_one_column_shows_how_to_read_another(path: Path) -> None:
     ("text", "values", "note"),
     [
         ("price\n1,5\n2,25\n", [[1.5], [2.25]], "read as"),
-        ("firm,sales\nShell,1\nTotal,2\n", [["Shell", 1], ["Total", 2]], "is sent as a row"),
         (
             "item,price\ntea,ask\negg,1\nfig,2\n",
             [["tea", "ask"], ["egg", "1"], ["fig", "2"]],
             "ask",
         ),
-        ("item,price\nNA,n/a\negg,1\n", [["NA", None], ["egg", 1]], "'n/a' are null in price"),
+        ("item,price\nNA,n/a\negg,1\n", [["NA", None], ["egg", 1]], ""),
         ("a\tb\n\t1\n", [[None, 1]], ""),
         ('a;b\n1,5;"x,\ny,\nz,"\n', [[1.5, "x,\ny,\nz,"]], "read as"),
-        ("Guests\n\nname\nAnn\n", [["name"], ["Ann"]], "if it is a title"),
         ("item,1/1/2026\ntea,1\n", [["tea", 1]], ""),
         ('"id,item"\n"1,tea"\n', [["1,tea"]], "only one column"),
         ("id,a;b,c\n1,x;y,2\n", [[1, "x;y", 2]], "fits too"),
@@ -250,6 +250,7 @@ def test_a_bad_row_is_rejected_with_its_line(path: Path) -> None:
         (b"id,a,b\nitem,kg,EUR\ntea,1,2\n", "line 1 or line 2 may be the header"),
         ("id;name\n1;Иван\n".encode("cp1251"), "set encoding"),
         ("id;name\n1;Müller\n".encode("cp850"), "set encoding"),
+        (b"Guests\n\nname\nAnn\n", "line 1 or line 3 may be the header"),
         (b"<html>\n<table>\n", "HTML"),
         (b'id,a\n1,"open\n' + b"2,b\n" * 100, "line 2: a quote is not closed"),
         (b"id,a\n1," + b"x" * 200, "more than 100 bytes"),
@@ -272,7 +273,7 @@ def test_a_bad_file_stops_only_itself(tmp_path: Path, content: bytes, cause: str
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_a_file_that_is_being_written_gives_each_row_once(path: Path, encoding: str) -> None:
     text = "id,a\r\n" + "".join(f'{number},"ä\r\n{number}"\r\n' for number in range(12))
-    source = CsvSource(path, "orders", settle_seconds=3600)
+    source = CsvSource(path, "orders", settle_seconds=3600, encoding=encoding)
     offset, values = None, []
     for byte in text.encode(encoding):
         append(path, bytes([byte]))
@@ -297,8 +298,39 @@ def test_a_file_that_is_saved_in_another_way_gives_only_its_new_rows(path: Path)
     path.write_text("id,a\n1,x\n2,y\n")
     reader = csv_reader(path)
     reader.read()
-    path.write_bytes('id;a;\r\n1;"x";\r\n2;y;\r\n3;z;\r\n'.encode("utf-16"))
+    path.write_bytes('id;a;\r\n1;"x";\r\n2;y;\r\n3;z;\r\n'.encode("utf-8-sig"))
     assert ids(reader) == [3]
+
+
+@pytest.mark.parametrize(
+    ("rest", "cause", "settings"),
+    [
+        ("Plzeň,2\n".encode("cp1250"), "line 3 is not UTF-8", {"encoding": "cp1250"}),
+        (b"Total,2\n", "line 3 looks like a total", {"totals": "keep"}),
+    ],
+)
+def test_a_file_waits_at_a_doubtful_row_and_goes_on_there(path, rest, cause, settings) -> None:
+    path.write_bytes(b"name,id\nBrno,1\n" + rest + b"Cheb,3\n")
+    reader = csv_reader(path)
+    assert ids(reader) == [1]
+    assert cause in reader.status["problems"][path.name]
+    assert not reader.rejected
+    (mended := csv_reader(path, **settings)).offset = reader.offset
+    assert ids(mended) == [2, 3]
+
+
+def test_an_open_last_row_waits_longer_unless_the_end_is_awaited(path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("pabal.connect.sources.text_files._SETTLE_SECONDS", 0)
+    monkeypatch.setattr("pabal.connect.sources.text_files._OPEN_LINE_SECONDS", 3600)
+    path.write_text("id,cents\n1,900\n2,12")
+    source = Reader(CsvSource(path, "orders")).instance()
+
+    def count() -> int:
+        return sum(len(item.values) for item in source.read(None) if isinstance(item, SourceBatch))
+
+    assert count() == 0
+    source.end()
+    assert count() == 2
 
 
 @pytest.mark.parametrize("key", [[], ["id"]])
@@ -330,7 +362,7 @@ def test_json_lines_keep_their_digits_and_reject_other_lines(tmp_path: Path) -> 
     line = '{"id":1,"sum":12345678901234567.89}'
     text = f'{line}\r\r[1]\r{{"id":2,"id":3}}\r{{"id"\r{{"id":"02"}}'
     (tmp_path / "a.jsonl").write_bytes(text.encode("utf-16"))
-    reader = Reader(JsonLinesSource(tmp_path, "orders", settle_seconds=0))
+    reader = Reader(JsonLinesSource(tmp_path, "orders", settle_seconds=0, encoding="utf-16"))
     first, second = reader.read()
     assert (first.raw_value, second.value) == (line.encode(), {"id": "02"})
     assert json.loads(first.headers["columns"]) == {"id": "variant", "sum": "decimal"}

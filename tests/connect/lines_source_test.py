@@ -69,11 +69,22 @@ def test_a_missing_file_is_retried_and_an_unreadable_one_refused(path: Path) -> 
 def test_any_line_end_and_mark_give_the_same_lines(path: Path, encoding: str) -> None:
     data = "Käse\rb\nc\r\nd\n".encode(encoding)
     half = len("Käse\rb\nc\r".encode(encoding))
-    reader = Reader(LinesSource(path, "visits"))
+    reader = Reader(LinesSource(path, "visits", encoding=encoding))
     path.write_bytes(data[:half])
     assert lines(reader) == ["Käse".encode(), b"b", b"c"]
     path.write_bytes(data)
     assert lines(reader) == [b"d"]
+
+
+@pytest.mark.parametrize(
+    ("data", "encoding", "line"),
+    [("tea\nmilk\n".encode("utf-16"), None, 1), (b"tea\nmilk\n\x81\n", "cp1252", 3)],
+)
+def test_a_file_waits_at_a_line_in_another_encoding(path: Path, data, encoding, line) -> None:
+    path.write_bytes(data)
+    reader = Reader(LinesSource(path, "visits", encoding=encoding))
+    assert len(lines(reader)) == line - 1
+    assert f"line {line} is not" in reader.status["problems"][str(path)]
 
 
 def test_a_last_line_without_an_end_is_named_or_sent(path: Path) -> None:

@@ -118,7 +118,7 @@ def test_a_login_admits_any_host_name_but_no_web_page(serve: Serve) -> None:
 
 def test_changed_files_of_logins_apply_at_once(serve: Serve, tmp_path: Path) -> None:
     (tokens := tmp_path / "tokens").write_bytes(b"\xef\xbb\xbfold\r\n# next year\r\nnew \r\n")
-    (passwords := tmp_path / "passwords").write_text("ann=tea\r\nbob: a#b=c \r\n", "utf-16")
+    (passwords := tmp_path / "passwords").write_text("ann=tea\r\nbob: a#b=c \r\n", "utf-8-sig")
     server = serve(http_token_file=tokens, http_password_file=passwords)
     assert cups(server, http_token="old") == cups(server, http_token="new") == 3
     assert cups(server, http_username="bob", http_password="a#b=c") == 3

@@ -64,7 +64,8 @@ def write_file(path: Path, random: Random) -> dict[str, Any]:
         if random.random() < 0.1:
             file.write(random.choice(ODD_LINES) + end)
     options = {"types": kinds, "null_values": ["NA", "9"], "decimal": ",", "date_order": "dmy"}
-    return {name: value for name, value in options.items() if random.random() < 0.2}
+    options = {name: value for name, value in options.items() if random.random() < 0.2}
+    return {**options, "encoding": encoding, "totals": random.choice([None, "skip", "keep"])}
 
 
 def outcome(path: Path, options: dict[str, Any]) -> object:

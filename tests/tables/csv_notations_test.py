@@ -91,10 +91,11 @@ def test_a_year_may_name_a_column(topic, path, text):
     assert topic.to_polars(metadata=False).columns == list(pd.read_csv(path))
 
 
-def test_another_value_above_text_is_a_name_with_a_warning(topic, path):
+def test_another_value_above_text_may_be_a_name(topic, path):
     path.write_text("team,1,2\nAjax,won,lost\n")
-    with pytest.warns(RuntimeWarning, match="line 1 is the header, although it has '1'"):
+    with pytest.raises(ValueError, match="line 1 may be the header or a row, since it has '1'"):
         topic.write(path)
+    topic.write(path, header_line=1)
     assert topic.read().values == [{"team": "Ajax", "1": "won", "2": "lost"}]
 
 
@@ -114,7 +115,9 @@ def test_a_number_in_javas_notation_may_name_a_column(topic, path, text, row):
 
 def test_such_a_name_above_such_numbers_may_be_a_row(topic, path):
     path.write_text("a,1.0E7\nb,2.5E7\n")
-    with pytest.warns(RuntimeWarning, match=r"line 1 is the header, although it has '1\.0E7'"):
+    with pytest.raises(
+        ValueError, match=r"line 1 may be the header or a row, since it has '1\.0E7'"
+    ):
         topic.write(path)
 
 

@@ -20,11 +20,11 @@ CSV = FRAME.write_csv()
     "content",
     [
         CSV.replace("\n", "\r\n").encode("utf-8-sig"),
-        CSV.replace(",", "\t").encode("utf-16"),
+        CSV.replace(",", "\t").encode(),
         "sep=;\nzip;도시;price;day\n00501;서울;1,50;31.01.2026\n;;;\n".encode(),
         gzip.compress(CSV.encode(), mtime=0),
     ],
-    ids=["Windows", "Unicode text", "German", "gzip"],
+    ids=["Windows", "tabs", "German", "gzip"],
 )
 @pytest.mark.filterwarnings("ignore:.*which is read as")
 def test_csv_as_spreadsheets_save_it(topic: Topic, tmp_path: Path, content: bytes) -> None:
@@ -87,8 +87,7 @@ def test_a_bad_file_writes_nothing(
 def test_a_missing_value_is_null_except_in_text(topic: Topic, tmp_path: Path, marker: str) -> None:
     text = "delay,day,land,zone\nNA,NA,NA,NA\n5,2026-01-31,KR,NA\nNA,NA,,NA\n"
     (path := tmp_path / "flights.csv").write_text(text.replace("NA", marker))
-    with pytest.warns(RuntimeWarning, match="are null in delay, day, but not"):
-        topic.write(path)
+    topic.write(path)
     assert topic.to_polars(metadata=False).rows() == [
         (None, None, marker, marker),
         (5, date(2026, 1, 31), "KR", marker),
@@ -115,44 +114,53 @@ def test_the_caller_names_missing_values_and_types(topic: Topic, tmp_path: Path)
 
 
 @pytest.mark.parametrize(
-    "words",
-    [
-        ["치킨", "서울특별시", "부산광역시"],  # The first is also valid UTF-8.
-        ["남", "여"],
-        [*["tea"] * 2000, "김민수", "㈜삼성전자"],
-    ],
-    ids=["cities", "syllables", "late"],
+    ("encoding", "word"),
+    [("cp1250", "Plzeň"), ("cp1254", "Muğla"), ("cp1252", "Käse"), ("cp949", "서울")],
 )
-def test_korean_is_detected(topic: Topic, tmp_path: Path, words: list[str]) -> None:
-    frame = pl.DataFrame({"word": words, "count": range(len(words))})
-    (path := tmp_path / "words.csv").write_text(frame.write_csv(), encoding="cp949")
-    with pytest.warns(RuntimeWarning, match="is read as Korean"):
+@pytest.mark.parametrize("line", [1, 3, 30_000])
+def test_another_encoding_must_be_named(
+    topic: Topic, tmp_path: Path, encoding: str, word: str, line: int
+) -> None:
+    lines = ["word,count", *["tea,1"] * line]
+    lines[line - 1] = f"{word},count" if line == 1 else f"{word},2"
+    (path := tmp_path / "words.csv").write_text("\n".join(lines), encoding=encoding)
+    with pytest.raises(ValueError, match=f"line {line} is not UTF-8.*encoding="):
         topic.write(path)
-    assert_frame_equal(topic.to_polars(metadata=False), frame)
+    assert topic.write(path, encoding=encoding) == line
+    assert word in topic.to_polars(metadata=False).write_csv()
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_utf_16_must_be_named(topic: Topic, tmp_path: Path, encoding: str) -> None:
+    (path := tmp_path / "orders.csv").write_text("item,cups\ntea,1\n", encoding=encoding)
+    with pytest.raises(ValueError, match=r"line 1 is not UTF-8.*encoding="):
+        topic.write(path)
+    topic.write(path, encoding=encoding)
+    assert topic.read().values == [{"item": "tea", "cups": 1}]
+
+
+@pytest.mark.parametrize(("totals", "count"), [("skip", 2), ("keep", 3)])
+def test_a_likely_total_needs_a_choice(
+    topic: Topic, tmp_path: Path, totals: str, count: int
+) -> None:
+    (path := tmp_path / "brands.csv").write_text("brand,land,n\nShell,NL,40\nTotal,,15\nEni,IT,5\n")
+    with pytest.raises(ValueError, match=r'line 3 looks like a total.*totals="skip"'):
+        topic.write(path)
+    assert topic.write(path, totals=totals) == len(topic) == count
+
+
+def test_only_a_whole_last_row_needs_no_line_end(topic: Topic, tmp_path: Path) -> None:
+    (path := tmp_path / "sales.csv").write_text("id,cents,item\n1,900,tea\n3,12")
+    with pytest.raises(ValueError, match="line 3 seems to be cut off"):
+        topic.write(path)
+    path.write_text("id,cents,item\n1,900,tea\n3,12,")
+    assert topic.write(path) == len(topic) == 2
 
 
 def test_euc_kr_includes_the_syllables_of_windows(topic: Topic, tmp_path: Path) -> None:
     (path := tmp_path / "menu.csv").write_text("dish,price\n똠얌꿍,9\n", encoding="cp949")
     topic.write(path, encoding="EUC-KR")
     assert topic.read().values == [{"dish": "똠얌꿍", "price": 9}]
-
-
-@pytest.mark.parametrize(
-    ("encoding", "words"),
-    [
-        ("gbk", "城市,北京市"),
-        ("big5", "城市,臺北市"),
-        ("cp932", "都市,とうきょう"),
-        ("euc_jp", "都市,とうきょう"),
-        ("cp1251", "Москва,Казань"),
-    ],
-)
-def test_other_scripts_are_not_taken_for_korean(
-    topic: Topic, tmp_path: Path, encoding: str, words: str
-) -> None:
-    (path := tmp_path / "cities.csv").write_text(f"{words}\n1,2\n", encoding=encoding)
-    with pytest.raises(ValueError, match=r"set encoding.*cp949"):
-        topic.write(path)
 
 
 def test_times_of_day_are_text_without_a_warning(topic: Topic, tmp_path: Path) -> None:

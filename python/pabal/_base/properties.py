@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import timedelta
 from os import PathLike
-from typing import TypeVar
+from pathlib import Path
 
 from pabal import _core
 from pabal._base.arguments import flag, mapping_of, text
@@ -27,8 +27,6 @@ __all__ = [
     "topic_properties",
     "with_retention",
 ]
-
-_Content = TypeVar("_Content")
 
 # The protocol's numbers of resources with settings, and of the places that settings come from.
 CONFIG_RESOURCES = {"topic": 2, "broker": 4, "client-metrics": 16, "group": 32}
@@ -239,7 +237,7 @@ def properties_text(properties: Mapping[str, str]) -> str:
 def read_properties(path: str | PathLike[str]) -> dict[str, str]:
     """Return the properties of a file in the format of Java: comments, escapes, continued lines.
 
-    Java reads such files as Latin-1; the other encodings of `read_text` are accepted too.
+    It may be in UTF-8, or in Latin-1, as Java reads it.
 
     Raises
     ------
@@ -256,29 +254,16 @@ def read_properties(path: str | PathLike[str]) -> dict[str, str]:
     ...     read_properties(file)
     {'acks': 'all', 'linger.ms': '5'}
     """
-    return _read(path, _core.parse_properties)
+    try:
+        return _core.parse_properties(Path(path).read_bytes())
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None
 
 
 def read_text(path: str | PathLike[str]) -> str:
-    """Return a file that a user saved, with line feeds as its line endings.
-
-    It may be in UTF-8, UTF-16 or Latin-1.
-
-    Examples
-    --------
-    >>> from tempfile import NamedTemporaryFile
-    >>> with NamedTemporaryFile(buffering=0) as file:
-    ...     _ = file.write("acks=all".encode("utf-16"))
-    ...     read_text(file.name)
-    'acks=all'
-    """
-    return _read(path, _core.decode_text)
-
-
-def _read(path: str | PathLike[str], parse: Callable[[bytes], _Content]) -> _Content:
-    with open(path, "rb") as file:
-        content = file.read()
+    """Return a file in UTF-8, without its byte order mark, and with line feeds as line ends."""
     try:
-        return parse(content)
-    except ValueError as error:
-        raise ValueError(f"{path}: {error}") from None
+        return Path(path).read_text("utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = len(error.object[: error.start + 1].splitlines())
+        raise ValueError(f"{path}: line {line} is not UTF-8; save the file as UTF-8") from None

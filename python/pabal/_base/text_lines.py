@@ -1,7 +1,6 @@
-"""Reads the lines of a file as people save it: with any line end, byte order mark and encoding.
+"""Reads the lines of a file with any line end, in UTF-8 or in the encoding that the user names.
 
-The file may be huge, a pipe, or still growing. `pabal._base.properties.read_text` reads small
-files of settings, by the rules that the broker has for its own.
+The file may be huge, a pipe, or still growing, so a reader knows its position in bytes.
 """
 
 from __future__ import annotations
@@ -11,18 +10,28 @@ import gzip
 import re
 import zlib
 from collections.abc import Iterator
-from contextlib import suppress
 from io import BufferedIOBase, BufferedReader
+from itertools import accumulate
 from typing import NamedTuple
 
-from pabal._base.encoding_detection import KOREAN, NAMES, is_korean, korean_text, western_encoding
-
-__all__ = ["READ_ERRORS", "LineReader", "Place", "UnreadableText", "check_encoding", "unpacked"]
+__all__ = [
+    "READ_ERRORS",
+    "LineReader",
+    "Place",
+    "UnreadableText",
+    "WrongEncoding",
+    "check_encoding",
+    "unpacked",
+]
 
 _HEAD_BYTES = 4096
 _BLOCK_BYTES = 128 << 10
 _GZIP = b"\x1f\x8b\x08"
 _WIDE = ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
+# Files that are said to be in EUC-KR have the further syllables of Windows too.
+_CODECS = {"euc_kr": "cp949", "utf-16": "utf-16-le", "utf-32": "utf-32-le"}
+# The lines of UTF-16 cannot even be split as those of UTF-8, although each byte may be valid there.
+_WIDE_START = re.compile(rb"(\xff\xfe|\xfe\xff)[^\n]*\n?\0|\0?([\t-\xff]\0){4}")
 _CONVERT = "not text: load it as a data frame, or convert it to CSV"
 # Patterns for the start of a file. A text may start with ORC or Obj too, and Hive separates its
 # fields with \x01.
@@ -45,6 +54,20 @@ _NOT_TEXT = {
 
 class UnreadableText(ValueError):
     """The rest of a file cannot be read."""
+
+
+class WrongEncoding(UnreadableText):
+    """A line has bytes that its encoding does not allow."""
+
+    def __init__(self, line: int, encoding: str) -> None:
+        super().__init__(line, encoding)
+        self.encoding = encoding
+
+    def __str__(self) -> str:
+        return (
+            f"line {self.args[0]} is not {self.encoding.upper()}: save the file as UTF-8, or set "
+            'encoding, as in encoding="cp1252", "cp949" or "utf-16"'
+        )
 
 
 # What reading a file can raise, also a compressed one.
@@ -75,24 +98,16 @@ def check_encoding(name: str | None) -> None:
         raise ValueError(f"unknown encoding {name!r}: expected e.g. utf-8 or cp1252") from None
 
 
-def _encoding_of(head: bytes, named: str | None) -> tuple[str | None, bytes]:
-    """Return the encoding of a file, if it can be known, and its byte order mark."""
-    named = named and codecs.lookup(named).name.removesuffix("-sig")
-    if named == "euc_kr":  # Files under this name have the further syllables of Windows too.
-        named = KOREAN
-    # Binary data may start like UTF-16, but has a line feed without a zero beside it.
-    may_be_wide = b"\0" in head or b"\n" not in head
-    for name in ("utf-8", *(_WIDE if may_be_wide else ())):
-        if head.startswith(mark := "\N{BYTE ORDER MARK}".encode(name)):
-            return name, mark
-    if named not in (None, "utf-16", "utf-32"):
-        return named, b""
-    for name in _WIDE if b"\0" in head else ():
-        text = head.decode(name, "ignore")
-        is_text = "".join(text.split()).isprintable()
-        if is_text and 4 * len(text.encode("ascii", "ignore")) > len(text) > 1:
-            return name, b""
-    return named and f"{named}-le", b""
+def _encoding_of(head: bytes, named: str | None) -> tuple[str, bytes]:
+    """Return the codec for the lines of a file, and the file's byte order mark."""
+    name = codecs.lookup(named or "utf-8").name.removesuffix("-sig")
+    for marked in ("utf-8", *(one for one in _WIDE if one.startswith(name))):
+        if head.startswith(mark := "\N{BYTE ORDER MARK}".encode(marked)):
+            return marked, mark
+    name = _CODECS.get(name, name)
+    if name not in _WIDE and _WIDE_START.match(head):
+        raise WrongEncoding(1, name)
+    return name, b""
 
 
 class LineReader:
@@ -103,14 +118,14 @@ class LineReader:
     file : binary file
         At its start.
     encoding : str, optional
-        For a file without a byte order mark. UTF-16 is recognized without it.
+        By default UTF-8, with or without a byte order mark.
     max_line_bytes : int
         A longer line raises `UnreadableText`.
 
     Examples
     --------
     >>> from io import BytesIO
-    >>> reader = LineReader(BytesIO("tea\\rKäse".encode("utf-16")))
+    >>> reader = LineReader(BytesIO("tea\\rKäse".encode("utf-16")), "utf-16")
     >>> [reader.value(line).decode() for line in reader.lines()]
     ['tea', 'Käse']
     """
@@ -126,11 +141,9 @@ class LineReader:
                 raise UnreadableText(f"the file is {what}")
         self.encoding, mark = _encoding_of(head, encoding)
         self.max_line_bytes = max_line_bytes
-        self.guess: str | None = None  # The encoding of the lines that are not UTF-8.
         self.is_line_open = False  # Whether the last line that was given has no line end.
         self._file = file
         self._read = file.read if file.seekable() else file.read1  # That does not wait for more.
-        self._block: list[bytes] = []  # The lines around the current one.
         self._rest = head[len(mark) :]
         self._start = Place(len(mark), 0, zlib.crc32(mark))
         self._position, self.line, self._checksum = self._start
@@ -170,7 +183,6 @@ class LineReader:
     def lines(self, *, is_complete: bool = True) -> Iterator[bytes]:
         """Yield the lines with their ends; one without an end only if the file is complete."""
         for block in self._blocks(is_complete):
-            self._enter(block)
             for line in block:
                 self._position += len(line)
                 self.line += 1
@@ -180,27 +192,20 @@ class LineReader:
     def texts(self) -> Iterator[str]:
         """Yield the `text` of many whole lines at a time. Then `seek` again."""
         for block in self._blocks(True):
-            self._enter(block)
             try:
-                text = (
-                    "" if self.guess == KOREAN else b"".join(block).decode(self.encoding or "utf-8")
-                )
-            except UnicodeDecodeError:
-                text = ""
-            yield text or "".join(map(self.text, block))
-
-    def _enter(self, block: list[bytes]) -> None:
-        self._block = block
-        # Some Korean lines are valid UTF-8, so this guess cannot wait for one that is not.
-        if not (self.encoding or self.guess) and is_korean(b"".join(block)):
-            self.guess = KOREAN
+                yield b"".join(block).decode(self.encoding)
+            except UnicodeDecodeError as error:
+                ends = accumulate(map(len, block))
+                line = self.line + 1 + sum(end <= error.start for end in ends)
+                raise WrongEncoding(line, self.encoding) from None
+            self.line += len(block)
 
     def next_values(self, *, is_complete: bool) -> list[bytes]:
         """Return the `value` of some lines, which is faster than one by one. Then `seek` again."""
         block = next(self._blocks(is_complete), [])
         values: list[bytes] = []
         try:
-            if self.encoding in (None, "utf-8"):
+            if self.encoding == "utf-8":
                 values = b"".join(block).splitlines()
             else:
                 values += map(self.value, block)
@@ -244,35 +249,14 @@ class LineReader:
         return len(line.removesuffix(self._lf).removesuffix(self._cr)) > self.max_line_bytes
 
     def text(self, line: bytes) -> str:
-        """Decode a line, or raise a `ValueError`. The default is UTF-8, or else a guess."""
-        if self.guess == KOREAN and (korean := korean_text(line)):
-            return korean
+        """Decode the current line, or raise `WrongEncoding`."""
         try:
-            return line.decode(self.encoding or "utf-8")
-        except UnicodeDecodeError as error:
-            start = error.start
-        if not self.encoding:
-            try:
-                self.guess = self.guess or western_encoding([line, *self._block])
-            except LookupError:
-                raise UnreadableText(
-                    f"line {self.line} is neither UTF-8 nor Western text of Windows or the Mac: "
-                    "save the file as UTF-8, or set encoding, e.g. to cp1250 (Central European), "
-                    "cp1251 (Cyrillic), cp932 (Japanese), cp949 (Korean), gb18030 or big5 (Chinese)"
-                ) from None
-            with suppress(UnicodeDecodeError):
-                return line.decode(self.guess or "utf-8")
-        name = (self.encoding or "utf-8").upper()
-        raise ValueError(f"byte {start + 1} is not {name}: name the encoding")
-
-    def notes(self) -> list[str]:
-        """Return what was guessed."""
-        name = NAMES.get(self.guess or "")
-        note = f"is not UTF-8, and is read as {name}: set encoding if that is wrong"
-        return [note] if name else []
+            return line.decode(self.encoding)
+        except UnicodeDecodeError:
+            raise WrongEncoding(self.line, self.encoding) from None
 
     def value(self, line: bytes) -> bytes:
-        """Return a line without its end: in UTF-8 if its encoding is known, and else unchanged."""
-        if self.encoding not in (None, "utf-8"):
+        """Return a line without its end: unchanged, or converted from another encoding to UTF-8."""
+        if self.encoding != "utf-8":
             line = self.text(line).encode()
         return line.rstrip(b"\r\n")

@@ -7,6 +7,7 @@ of each column, and converts the cells that are not in a standard spelling.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from itertools import islice
 
 from pabal._base.text_lines import LineReader, Place
 from pabal._core import CellForm, CsvBlock
@@ -44,8 +45,8 @@ def blocks_of(table: CsvRows, reader: LineReader) -> Iterator[CsvBlock]:
     if layout is None or layout.is_spaced or layout.delimiter not in ",;|\t":
         raise IrregularFileError("the delimiter is unusual")
     reader.seek(Place())
-    for _ in zip(range(layout.last_header_line), reader.lines(), strict=False):
-        pass
+    for line in islice(reader.lines(), layout.last_header_line):
+        reader.text(line)
     reader.seek(reader.place)
     syntax = layout.delimiter, len(layout.names), layout.quotes_all, table.null_values
     for text in _whole_rows(reader):

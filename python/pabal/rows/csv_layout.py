@@ -122,7 +122,7 @@ def layout_of(
         return None
     if not has_header:
         return Layout(delimiter, list(columns), list(columns), skipped, *_usage(rows))
-    index = 0 if header_line else _header_index(rows, notes)
+    index = 0 if header_line else _header_index(rows)
     header = rows[index]
     if header.is_malformed:
         raise UnreadableText(f"line {header.first_line}: the quotes of the header do not match")
@@ -134,7 +134,7 @@ def layout_of(
             "there is skipped: set header_line if that is wrong"
         )
     elif not header_line and _may_be_title(*rows[:3]):
-        notes.append(f"line {header.first_line} is the header: set header_line if it is a title")
+        raise _unclear(header, rows[1])
     if header.width == 1 and (shared := _shared_separators(rows[index:])):
         notes.append(f"has only one column, although each row has {shared[0]!r}")
     cells = [re.sub(r"\s*[\r\n]\s*", " ", cell) for cell in header.cells[:MAX_COLUMNS]]
@@ -231,7 +231,7 @@ def _usage(rows: Sequence[_Row]) -> tuple[list[int], list[int]]:
     return typed, [index for index in sorted(filled) if all(row.cell(index) for row in ordinary)]
 
 
-def _header_index(rows: Sequence[_Row], notes: list[str]) -> int:
+def _header_index(rows: Sequence[_Row]) -> int:
     """Return the header's index, or raise `UnreadableText` if the rows leave it open."""
     index = _first_full_row(rows)
     index += _later_header(rows[index:])
@@ -248,9 +248,9 @@ def _header_index(rows: Sequence[_Row], notes: list[str]) -> int:
             )
         doubts += [] if are_years else values
     if doubts:
-        notes.append(
-            f"line {header.first_line} is the header, although it has {doubts[0]!r}: set "
-            "columns if it is a row, or else header_line"
+        raise UnreadableText(
+            f"line {header.first_line} may be the header or a row, since it has {doubts[0]!r}: set "
+            f"header_line={header.first_line} if it is the header, or else columns"
         )
     if index and not is_proven and header.follows(above := rows[index - 1]):
         # The rows may have more cells than the real header, or be single ones such as Smith, Ann.

@@ -11,7 +11,7 @@ from typing import Literal
 
 from pabal import _core
 from pabal._base.plurals import counted
-from pabal._base.text_lines import LineReader, Place, UnreadableText
+from pabal._base.text_lines import LineReader, Place, UnreadableText, WrongEncoding
 from pabal.rows.cell_formats import looks_like
 from pabal.rows.cell_types import Column, padding_note
 from pabal.rows.csv_cells import Cells, OpenQuote, Splitter, is_blank
@@ -37,6 +37,7 @@ class CsvFormat:
     date_order: Literal["dmy", "mdy"] | None = None
     types: Mapping[str, str] = field(default_factory=dict)
     null_values: Sequence[str] | None = None
+    totals: Literal["skip", "keep"] | None = None
 
     def check_format(self) -> None:
         """Raise a `ValueError` for an invalid setting."""
@@ -52,6 +53,8 @@ class CsvFormat:
             raise ValueError('null_values must be a list of texts, such as ["NA", "-999"]')
         if self.decimal not in (None, ".", ",") or self.date_order not in (None, "dmy", "mdy"):
             raise ValueError('decimal must be "." or ",", and date_order "dmy" or "mdy"')
+        if self.totals not in (None, "skip", "keep"):
+            raise ValueError(f'totals must be "skip" or "keep", not {self.totals!r}')
 
 
 class CsvRows(FileRows):
@@ -102,7 +105,8 @@ class CsvRows(FileRows):
         self.header = self.layout.header if self.layout else []
         self._unnamed = self.layout.unnamed if self.layout else []
         self._texts = {at for at, name in enumerate(names) if form.types.get(name) == "text"}
-        self._remarks: dict[str, int] = {}  # With the first line that each applies to.
+        self._totals = form.totals
+        self._short_line = 0  # The first one that lacks cells.
 
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Cells | BadRow]:
         if (layout := self.layout) is None:
@@ -111,18 +115,11 @@ class CsvRows(FileRows):
         lines, first_name = reader.lines(is_complete=is_complete), layout.header[0]
         required = [index for index in layout.required if index < width]
         taken: list[bytes] = []
-        faults: list[ValueError] = []
 
         def texts() -> Iterator[str]:
             for line in lines:
                 taken.append(line)
-                try:
-                    yield reader.text(line)
-                except UnreadableText:
-                    raise
-                except ValueError as error:  # Its quotes still say where the row ends.
-                    faults.append(error)
-                    yield line.decode(reader.encoding or "utf-8", "replace")
+                yield reader.text(line)
 
         following = texts()
         for text in following:
@@ -130,12 +127,15 @@ class CsvRows(FileRows):
             try:
                 if number > layout.last_header_line:
                     cells = split(text, following)
-                    if faults:
-                        raise faults[0]
                     if layout.is_spaced:
                         cells = [cell and (cell.removeprefix(" ") or None) for cell in cells]
                     if layout.quotes_all:
                         cells = [cell or None for cell in cells]
+                    if reader.is_line_open and self._is_cut(cells):
+                        raise UnreadableText(
+                            f"line {number} seems to be cut off, since it lacks cells and its line "
+                            "end: complete or remove the row, or end the line if it is whole"
+                        )
                     first = (cells[0] or "").strip(_PADDING)
                     is_usual = len(cells) == width and first not in ("", first_name)
                     is_usual = is_usual and None not in map(cells.__getitem__, required)
@@ -149,7 +149,11 @@ class CsvRows(FileRows):
             except ValueError as error:
                 yield BadRow(number, b"".join(taken), str(error))
             taken.clear()
-            faults.clear()
+
+    def _is_cut(self, cells: Cells) -> bool:
+        named = len(self.header if self._unnamed else self.columns)
+        is_skipped = is_blank(cells) or is_total((cells[0] or "").strip(_PADDING))
+        return len(cells) < named and not is_skipped
 
     def doubtful_rows(self, block: _core.CsvBlock, samples: Sequence[str]) -> list[int]:
         """Return the rows that may be no data. ``samples`` are those of the first column."""
@@ -169,9 +173,9 @@ class CsvRows(FileRows):
         return list(compress(range(len(labels)), map(doubtful.__contains__, labels)))
 
     def is_plain_row(self, cells: Cells) -> bool:
-        """Return whether a row is data that needs no remark, or raise a `ValueError`."""
+        """Return whether a row is data, or raise a `ValueError`."""
         assert self.layout
-        return self._is_row(cells, self.layout, 0) and not self._remarks
+        return self._is_row(cells, self.layout, 0)
 
     def _is_row(self, cells: Cells, layout: Layout, number: int) -> bool:
         """Give a row a cell for each column; return False if it is to be skipped."""
@@ -181,19 +185,18 @@ class CsvRows(FileRows):
             return False
         texts = [(cell or "").strip(" \N{BYTE ORDER MARK}") for cell in cells[:width]]
         if named > 1 and texts[: len(layout.header)] == layout.header:
-            self._remarks.setdefault("repeats the header, and is skipped", number)
-            return False
+            return False  # Files that were joined repeat their header.
         if given == 1 < named or not is_blank(cells[width:]):
             raise ValueError(f"expected {counted(named, 'cell')}, not {given}")
         if not self._is_data(dict(filter(itemgetter(1), enumerate(texts))), layout, number):
             return False
         if given < named:
-            self._remarks.setdefault("lacks its last cells, which are taken as null", number)
+            self._short_line = self._short_line or number
         cells[:] = [*cells, *[None] * width][:width]
         return True
 
     def _is_data(self, filled: dict[int, str], layout: Layout, number: int) -> bool:
-        """Return False for a row of sums. Raise a `ValueError` for a remark or a row of units."""
+        """Return False for a total to skip. Raise a `ValueError` if a row may be no data."""
         if not filled:
             return True
         (start, label), *others = filled.items()
@@ -201,10 +204,12 @@ class CsvRows(FileRows):
         if not (missing or is_total(label)) or start in self._texts:
             return True
         if is_total(label) and {looks_like(text) for _, text in others} == {"number"}:
-            is_certain = bool(missing) or start in layout.typed
-            fate = "and is skipped" if is_certain else "but is sent as a row"
-            self._remarks.setdefault(f"looks like a total, {fate}", number)
-            return not is_certain
+            if self._totals is None:
+                raise UnreadableText(
+                    f"line {number} looks like a total, since it starts with {label!r}: set "
+                    'totals="skip" to leave such rows out, or totals="keep" if they are data'
+                )
+            return self._totals == "keep"
         lacks_first = bool(missing) and missing[0] < start
         typed = [
             filled[index]
@@ -217,8 +222,6 @@ class CsvRows(FileRows):
                 f"looks like a remark or a row of units, since {typed[0][:30]!r} is no value: "
                 "remove it, or give that column the type text"
             )
-        if lacks_first and set(map(looks_like, filled.values())) == {"number"}:
-            self._remarks.setdefault("looks like a total, but is sent as a row", number)
         return True
 
     def observe(self, rows: Sequence[Cells]) -> None:
@@ -275,26 +278,11 @@ class CsvRows(FileRows):
         return write
 
     def notes(self) -> list[str]:
-        used = self.kinds()
-        nulls = {name: c.guessed_null for name, c in self.columns.items() if c.guessed_null}
-        about_nulls = (
-            f"cells such as {min(nulls.values(), default='')!r} are null in {', '.join(nulls)}, "
-            "but not in columns of text: set null_values to choose for all columns"
-        )
+        short = f"line {self._short_line} lacks its last cells, which are taken as null"
         return [
             *(self.layout.notes if self.layout else ()),
-            *(
-                f"a column without a name is called {name}"
-                for name in self._unnamed
-                if name in used
-            ),
-            *(f"line {number} {remark}" for remark, number in self._remarks.items()),
-            *(
-                f"column {name} {column.note}"
-                for name, column in self.columns.items()
-                if column.note
-            ),
-            *([about_nulls] if nulls else ()),
+            *([short] if self._short_line else ()),
+            *(f"column {name} {one.note}" for name, one in self.columns.items() if one.note),
         ]
 
 
@@ -305,10 +293,10 @@ def _sample(reader: LineReader, count: int) -> tuple[list[str], bool]:
         for line in reader.lines():
             try:
                 lines.append(reader.text(line))
-            except UnreadableText:
-                raise
-            except ValueError:
-                lines.append(line.decode(reader.encoding or "utf-8", "replace"))
+            except WrongEncoding:
+                if not lines:  # Otherwise the rows before this line are still read.
+                    raise
+                lines.append(line.decode(reader.encoding, "replace"))
             count -= bool(lines[-1].strip(' \t\r\n,;|"'))
             if not count or reader.place.position > _SAMPLE_BYTES:
                 return lines, True

@@ -184,6 +184,7 @@ class FileOptions(TypedDict, total=False):
     date_order: Literal["dmy", "mdy"]
     types: Mapping[str, str | type]
     null_values: Sequence[str]
+    totals: Literal["skip", "keep"]
 
 
 def is_of_polars(where: object) -> TypeIs[polars.Expr]:

@@ -55,7 +55,6 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
             raise TypeError(f"{min(others)} can only be given for a CSV file")
         elif first == "{" or first[:1] == "[":
             document = from_json("".join(reader.texts()), "the file")
-            _report(path, reader.notes())
             rows = document if isinstance(document, list) else [document]
             yield from list(chunks_of_values(rows, recipe))
         else:
@@ -132,7 +131,7 @@ def _kinds(path: Path, table: FileRows, reader: LineReader) -> dict[str, str]:
     """Return the types of a file that has been observed, and warn of what was guessed."""
     for note in table.separate_keys(reader) if isinstance(table, CsvRows) else ():
         log_once(f"{path}: {note}")  # The call may well be right.
-    _report(path, [*reader.notes(), *table.notes()])
+    _report(path, table.notes())
     if not any(table.kinds().values()):
         warn(f"{path} has no values")
     return {name: kind or "text" for name, kind in table.kinds().items()}

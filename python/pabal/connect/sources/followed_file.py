@@ -91,7 +91,6 @@ class FollowedFile:
         self._has_key = has_key
         self._note = note
         self._observed = Place()
-        self._guess: str | None = None  # Of the encoding, which a few new lines may not show.
 
     def unsent(
         self, file: BufferedIOBase, reader: LineReader, sent: Progress, is_complete: bool
@@ -105,8 +104,6 @@ class FollowedFile:
         if self.table is None or not is_known or not reader.seek(self._observed):
             reader.seek(Place())
             self.table, self._observed = self._rows_of(reader), Place()
-        else:
-            reader.guess = self._guess
         table, fault = self.table, None
         if not has_grown:
             sent = yield from self._recognized(table, reader, sent, is_complete)
@@ -121,12 +118,11 @@ class FollowedFile:
         self.is_pending = reader.has_rest or reader.place > self._observed
         if not is_complete and not sent.count and reader.line < _LAYOUT_LINES:
             raise Unsettled
-        self._guess = reader.guess
         if self._observed.position > sent.place[0]:
             yield from self._batches(table, reader, sent, is_complete)
         else:
             yield [], sent
-        for note in (*reader.notes(), *table.notes()):
+        for note in table.notes():
             self._note(note)
         if fault:
             raise fault

@@ -11,13 +11,14 @@ import os
 import stat
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, replace
 from io import BufferedReader
 from pathlib import Path
 
 from pabal._base import real_time
 from pabal._base.plurals import counted
-from pabal._base.text_lines import LineReader, Place, check_encoding
+from pabal._base.text_lines import LineReader, Place, WrongEncoding, check_encoding
 from pabal.connect.api import ConfigError, Part, SourceBatch, SourceItem
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.polling import PollingSource
@@ -41,8 +42,8 @@ class LinesSource(PollingSource[FileOffset]):
     max_line_bytes : int
         The maximum size of a line. A larger line stops the source.
     encoding : str, optional
-        The file's encoding, from which its lines are converted to UTF-8. Without it, UTF-16 is
-        converted, and other bytes are sent unchanged.
+        The file's encoding, from which its lines are converted to UTF-8. Without it, their bytes
+        are sent unchanged. At a line in another encoding, the file waits under ``problems``.
     settle_seconds : float, optional
         A last line without a line end is sent once the file has not changed for this many seconds.
         The default is 2 with ``--once``; otherwise the line is held back, with a warning.
@@ -72,6 +73,7 @@ class LinesSource(PollingSource[FileOffset]):
         except ValueError as error:
             raise ConfigError(str(error)) from None
         self._position = 0
+        self._problem = ""
         self._is_awaited = self._is_holding_back = False
 
     @classmethod
@@ -93,6 +95,8 @@ class LinesSource(PollingSource[FileOffset]):
         return [f"reads {self.path} ({size}) into topic {self.topic}"]
 
     def status(self) -> Mapping[str, object]:
+        if self._problem:
+            return {"position": self._position, "problems": {str(self.path): self._problem}}
         if not self._is_holding_back:
             return {"position": self._position}
         warning = f"the last line of {self.path} is held back: end it, or set settle_seconds"
@@ -137,7 +141,12 @@ class LinesSource(PollingSource[FileOffset]):
                 return
             age = abs(real_time.since_1970() - facts.st_mtime)
             is_complete = is_rotated or settle is not None and age >= settle
-            lines, end, has_rest = self._lines(file, position, is_complete)
+            try:
+                lines, end, has_rest = self._lines(file, position, is_complete)
+                self._problem = ""
+            except WrongEncoding as error:
+                self._problem = self._problem or self._described(error, file, position)
+                lines, end, has_rest = [], position, False
             is_overdue = self._is_awaited or age > _WARNING_SECONDS
             self._is_holding_back = has_rest and not lines and settle is None and is_overdue
             if lines:
@@ -167,6 +176,15 @@ class LinesSource(PollingSource[FileOffset]):
         if lines and not is_whole:
             self.context.log.warning("%s: the line at byte %d is sent in two", self.path, start)
         return lines, reader.place.position, reader.has_rest
+
+    def _described(self, error: WrongEncoding, file: BufferedReader, position: int) -> str:
+        """Return the error with the number of its line, which the offset does not have."""
+        file.seek(0)
+        with suppress(WrongEncoding):  # Then the first line is to blame.
+            reader = LineReader(file, self.encoding, self.max_line_bytes)
+            next((_ for _ in reader.lines() if reader.place.position > position), None)
+            error = WrongEncoding(reader.line, error.encoding)
+        return str(error)
 
     def _is_rotated(self, file: int) -> bool:
         """Return whether the writer has moved on to another file of this name."""

@@ -43,6 +43,8 @@ _Items = Iterator[SourceItem[FilesOffset]]
 _MAX_FILES = 2000  # The offset has to fit into a record.
 _GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
 _RETRY_SECONDS = 30.0
+_SETTLE_SECONDS = 2.0
+_OPEN_LINE_SECONDS = 10.0  # A writer with a buffer pauses in the middle of a row.
 _SPREADSHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods", ".numbers")
 _HIDDEN = (".", "~$")  # Such as lock files.
 
@@ -67,7 +69,7 @@ class _FileSource(PollingSource[FilesOffset]):
     key: Sequence[str] = ()
     types: Mapping[str, str] = field(default_factory=dict)
     encoding: str | None = None
-    settle_seconds: float = 2.0
+    settle_seconds: float | None = None
     max_line_bytes: int = 1_000_000
 
     poll_interval = 0.2
@@ -83,7 +85,7 @@ class _FileSource(PollingSource[FilesOffset]):
 
     def _check_settings(self) -> None:
         check_encoding(self.encoding)
-        if self.max_line_bytes < 1 or not self.settle_seconds >= 0:
+        if self.max_line_bytes < 1 or not (self.settle_seconds or 0) >= 0:
             raise ValueError("max_line_bytes must be 1 or more, and settle_seconds 0 or more")
         if self.pattern and "/" in self.pattern:
             raise ValueError("pattern is for the names in one folder, and cannot have a slash")
@@ -101,6 +103,11 @@ class _FileSource(PollingSource[FilesOffset]):
         self._unfinished: list[str] = []
         self._notes: deque[str] = deque(maxlen=100)
         self._announced: Mapping[str, str] = {}
+        self._awaited_at = 0.0
+
+    def end(self) -> float:
+        self._awaited_at = super().end()
+        return self._awaited_at
 
     def is_local(self) -> bool:
         return True
@@ -134,7 +141,7 @@ class _FileSource(PollingSource[FilesOffset]):
             except READ_ERRORS as error:
                 raise ConfigError(f"{folder / name}: {error}") from None
             columns = ", ".join(f"{column} {kind}" for column, kind in types.items())
-            facts = (f"its first rows have {columns}", *reader.notes(), *table.notes())
+            facts = (f"its first rows have {columns}", *table.notes())
             lines += [f"{name}: {fact}" for fact in facts]
         return lines
 
@@ -262,7 +269,7 @@ class _FileSource(PollingSource[FilesOffset]):
         if now < watch.failed_at + _RETRY_SECONDS:
             return
         age = max(since_1970() - stamp[2] / 1e9, now - watch.changed_at)
-        is_complete = age >= self.settle_seconds
+        is_complete = age >= self._settling(path)
         self._problems.pop(name, None)
         try:
             yield from self._send(path, watch, is_complete)
@@ -276,6 +283,13 @@ class _FileSource(PollingSource[FilesOffset]):
                 self._note(name, str(error))
             else:
                 unfinished.append(name)
+
+    def _settling(self, path: Path) -> float:
+        """Return for how many seconds a file must be unchanged to count as complete."""
+        if self.settle_seconds is not None:
+            return self.settle_seconds
+        is_awaited = self._awaited_at > self._complete_at
+        return _SETTLE_SECONDS if is_awaited or _ends_its_line(path) else _OPEN_LINE_SECONDS
 
     def _send(self, path: Path, watch: _Watch, is_complete: bool) -> _Items:
         name, started_at = path.name, monotonic()
@@ -298,7 +312,7 @@ class _FileSource(PollingSource[FilesOffset]):
         if is_complete:
             yield Offset(self._store(name, replace(progress, stamp=stamp)))
         else:
-            watch.due_at = monotonic() + min(3 * (monotonic() - started_at), self.settle_seconds)
+            watch.due_at = monotonic() + min(3 * (monotonic() - started_at), self._settling(path))
 
     def _types_for(self, table: FileRows) -> dict[str, str]:
         """Return the types of a file's columns, which hold those of the earlier files too."""
@@ -345,6 +359,13 @@ def _shown(name: str) -> str:
     return name.encode(errors="replace").decode()
 
 
+def _ends_its_line(path: Path) -> bool:
+    with suppress(OSError), path.open("rb") as file:
+        file.seek(-4, os.SEEK_END)
+        return path.suffix == ".gz" or file.read().rstrip(b"\0").endswith((b"\n", b"\r"))
+    return True
+
+
 def _stamp(path: Path) -> list[int]:
     try:
         return stamp_of(path.stat())
@@ -358,7 +379,7 @@ def _stamp(path: Path) -> list[int]:
 class CsvSource(_FileSource, CsvFormat):
     """Sends the rows of CSV files exactly once, as JSON objects with the types of their columns.
 
-    Line ends, encoding, delimiter, header and types are found out from each file. What had to be
+    Line ends, delimiter, header and types are found out from each file. What had to be
     guessed is logged, and is in the status as ``notes``.
 
     Parameters
@@ -375,10 +396,11 @@ class CsvSource(_FileSource, CsvFormat):
         The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``. In such
         columns, ``($5.00)`` is -5.00, ``12%`` is 0.12, and two-digit years are from 1969 to 2068.
     encoding : str, optional
-        The encoding of files without a byte order mark. By default, the source detects UTF-8,
-        UTF-16, Windows-1252, Mac Roman or cp949.
-    settle_seconds : float
+        The encoding of the files; by default UTF-8, with or without a byte order mark. At a line
+        with other bytes, the file waits under ``problems``.
+    settle_seconds : float, optional
         A last row without a line end is sent once its file has not changed for this many seconds.
+        The default is 10, or 2 while a caller waits for the source to catch up.
     max_line_bytes : int
         The maximum size of a row. The source stops reading a file at a larger row.
     delimiter : str, optional
@@ -397,6 +419,8 @@ class CsvSource(_FileSource, CsvFormat):
     null_values : list of str, optional
         The cells that are null in every column, besides empty ones. By default ``NA``, ``NULL``
         and the like, but only among numbers, times or truth values.
+    totals : {"skip", "keep"}, optional
+        What to do with a row such as ``Total,45``. Without it, the file waits at that row.
 
     Examples
     --------
