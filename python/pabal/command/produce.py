@@ -105,6 +105,9 @@ def add_options(parser: CommandParser) -> None:
         "--null-value", action="append", metavar="TEXT", help="csv: a cell that is null, e.g. NA"
     )
     parser.add_argument(
+        "--totals", choices=["skip", "keep"], help="csv: what to do with a row such as Total,45"
+    )
+    parser.add_argument(
         "--key", metavar="NAME,...", help="the fields of JSON lines, or CSV columns, with the key"
     )
     parser.add_argument(
@@ -172,6 +175,7 @@ def _csv_format(options: Namespace) -> CsvFormat:
         decimal=options.decimal,
         date_order=options.date_order,
         null_values=options.null_value,
+        totals=options.totals,
         types={name: kind for name, _, kind in (one.rpartition("=") for one in options.type)},
     )
     if options.format != "csv" and form != CsvFormat():
@@ -234,7 +238,7 @@ def _csv_records(
     table = CsvRows(reader, form, key_fields)
     for batch in _batches(table, reader):
         table.observe([row for _, row in batch])
-    for note in (*table.separate_keys(reader), *reader.notes(), *table.notes()):
+    for note in (*table.separate_keys(reader), *table.notes()):
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
