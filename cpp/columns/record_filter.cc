@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <ranges>
+#include <type_traits>
 
 #include "base/base64.h"
 #include "columns/json_value.h"
@@ -21,15 +22,14 @@ namespace {
 enum class FilterFunction {
     null, boolean, number, text, topic, partition, offset, timestamp, key, value, decoded_key,
     decoded_value, header, has_header, all, any,
-    is_null, json, plain, member, item, negation, length, size, lower, upper, matches, bytes, watch,
-    maybe,
+    is_null, json, plain, member, item, negation, length, size, lower, upper, matches, bytes, maybe,
     fill_null, if_field, equal, not_equal, less, less_equal, contains, starts_with, ends_with,
     calculate
 };
 constexpr std::string_view filter_functions =
     " null boolean number text topic partition offset timestamp key value decoded_key "
     "decoded_value header has_header all any "
-    "is_null json plain member item not length size lower upper matches bytes watch maybe "
+    "is_null json plain member item not length size lower upper matches bytes maybe "
     "fill_null if_field equal not_equal less less_equal contains starts_with ends_with calculate ";
 // clang-format on
 
@@ -42,9 +42,19 @@ struct SoughtName {
 
     std::string name;
     bool is_header = false;
+    bool is_awaited = true;  // It counts in `unseen_count_`.
     bool is_seen = false;
+    bool has_text = false;
     std::uint64_t miss_count = 0;
     std::vector<std::string> others;
+};
+
+// A name such as `offset`, which means a field from the first record on that has one.
+struct SharedName {
+    std::string name;
+    bool is_field = false;
+    bool was_lacking = false;
+    std::vector<std::size_t> sought;  // The names that are looked for only if it is a field.
 };
 
 struct FilterTerm {
@@ -52,7 +62,7 @@ struct FilterTerm {
     std::string text;
     std::vector<FilterTerm> operands;
     const DeclaredType* type = nullptr;  // Of a constant.
-    std::size_t sought = 0;              // Index of a `SoughtName`.
+    std::size_t sought = 0;              // Index of a `SoughtName` or a `SharedName`.
     bool is_field_of_value = false;
     std::function<bool(std::string_view)> test;
 };
@@ -67,10 +77,13 @@ public:
     Verdict judge(const FilteredRecord& record) override {
         record_ = &record;
         document_ = {};
+        has_new_names_ = false;
         arena_.clear();
+        for (SharedName& one : shared_) look_for_field(&one);
         const JsonValue result = evaluate(root_);
-        if (result.kind == JsonValue::undecodable) return Verdict::undecodable;
         if (result.kind == JsonValue::encoded) return Verdict::encoded;
+        for (SharedName& one : shared_) one.was_lacking |= !one.is_field;
+        if (result.kind == JsonValue::undecodable) return Verdict::undecodable;
         if (result.kind == JsonValue::null || result.is(false)) return Verdict::no;
         return result.is(true) ? Verdict::yes : Verdict::incomparable;
     }
@@ -78,13 +91,32 @@ public:
     std::vector<Unseen> unseen(bool of_headers) const override {
         std::vector<Unseen> found;
         for (const SoughtName& one : sought_) {
-            if (one.is_header == of_headers && !one.is_seen && one.miss_count > 0)
+            const auto has_seen_it = [&](const SoughtName& other) {
+                return other.is_seen && other.is_header == of_headers && other.name == one.name;
+            };
+            if (one.is_header == of_headers && one.is_awaited && one.miss_count > 0 &&
+                std::ranges::none_of(sought_, has_seen_it))
                 found.emplace_back(one.name, one.others);
         }
         return found;
     }
 
-    std::vector<std::string> shared_names() const override { return shared_names_; }
+    std::vector<std::string> text_fields() const override {
+        std::vector<std::string> names;
+        for (const SoughtName& one : sought_) {
+            if (one.has_text) names.push_back(one.name);
+        }
+        return names;
+    }
+
+    std::vector<std::string> late_fields() const override {
+        std::vector<std::string> names;
+        for (const SharedName& one : shared_) {
+            if (one.is_field && one.was_lacking) names.push_back(one.name);
+        }
+        return names;
+    }
+
     bool reads_headers() const override { return reads_headers_; }
 
 private:
@@ -104,8 +136,7 @@ private:
         term->text = *written;
         if (from.type.kind == Kind::timestamp) term->type = &timestamp_type_;
         if (from.type.kind == Kind::real) term->type = DeclaredType::float64();
-        if (function == member || function == watch || function == if_field)
-            field_names_.push_back(term->text);
+        if (function == member || function == if_field) field_names_.push_back(term->text);
         if (function == matches) {
             PABAL_TRY_ASSIGN(term->test, pattern_test(term->text));
         } else if (function == member || function == header || function == has_header) {
@@ -114,15 +145,37 @@ private:
             sought_.back().is_header = function != member;
             reads_headers_ |= function != member;
             ++unseen_count_;
+        } else if (function == if_field) {
+            const auto found = std::ranges::find(shared_, term->text, &SharedName::name);
+            term->sought = static_cast<std::size_t>(found - shared_.begin());
+            if (found == shared_.end()) shared_.emplace_back().name = term->text;
         }
         const std::size_t first_within = sought_.size();
-        for (const Expression& argument : from.arguments)
+        for (const Expression& argument : from.arguments) {
             PABAL_TRY(compile(argument, &term->operands.emplace_back()));
+            if (function != if_field || term->operands.size() > 1) continue;
+            for (std::size_t index = first_within; index < sought_.size(); ++index) {
+                shared_[term->sought].sought.push_back(index);
+                stop_awaiting(&sought_[index]);
+            }
+        }
         term->is_field_of_value = function == member && term->operands[0].function == json &&
                                   term->operands[0].operands[0].function == decoded_value;
         for (std::size_t index = first_within; function == maybe && index < sought_.size(); ++index)
-            unseen_count_ -= !std::exchange(sought_[index].is_seen, true);
+            stop_awaiting(&sought_[index]);
         return {};
+    }
+
+    void stop_awaiting(SoughtName* name) {
+        unseen_count_ -= std::exchange(name->is_awaited, false);
+    }
+
+    void look_for_field(SharedName* shared) {
+        if (shared->is_field || !has_field(shared->name)) return;
+        shared->is_field = true;
+        for (const std::size_t index : shared->sought)
+            unseen_count_ += !std::exchange(sought_[index].is_awaited, true);
+        document_ = {};  // It was read without the members that serve as hints.
     }
 
     // Most operands are constants and fields of the value, which need no recursion.
@@ -141,16 +194,12 @@ private:
     }
 
     JsonValue compute(const FilterTerm& term) {
-        if (term.function == if_field) return evaluate(term.operands[has_field(term.text) ? 0 : 1]);
+        if (term.function == if_field)
+            return evaluate(term.operands[shared_[term.sought].is_field ? 0 : 1]);
         JsonValue left = evaluate(term.operands[0]);
         if (term.function == fill_null)
             return left.kind == JsonValue::null ? filling(left, evaluate(term.operands[1])) : left;
         if (term.function == maybe) return JsonValue::of(!left.is(false));
-        if (term.function == watch) {
-            if (std::ranges::count(shared_names_, term.text) == 0 && has_field(term.text))
-                shared_names_.push_back(term.text);
-            return left;
-        }
         if (term.function == is_null && left.kind <= JsonValue::null)
             return JsonValue::of(left.kind == JsonValue::null);
         if (term.function < fill_null)
@@ -192,7 +241,8 @@ private:
 
     bool has_field(std::string_view name) {
         if (record_->declared != nullptr && record_->declared->find(name) != nullptr) return true;
-        const std::string_view content = record_->value.value_or("");
+        const std::string_view content =
+            record_->decoded_value.value_or(record_->value.value_or(""));
         // The search spares most records the parsing.
         return memmem(content.data(), content.size(), name.data(), name.size()) != nullptr &&
                parse(content).kind == JsonValue::object &&
@@ -348,6 +398,7 @@ private:
         const bool is_first = *prefix == prefixes_.begin();
         if ((!is_first && !cursor->skip(',')) || !cursor->read_name(&name)) return false;
         if (*prefix == prefixes_.end()) *prefix = prefixes_.emplace(prefixes_.end());
+        has_new_names_ = true;
         (*prefix)->text = cursor->text_since(begin);
         (*prefix)->name = name.text(&arena_);
         (*prefix)->is_read = std::ranges::count(field_names_, (*prefix)->name) > 0;
@@ -374,10 +425,13 @@ private:
         SoughtName& sought = sought_[term.sought];
         for (const auto& [name, entry] : entries | std::views::reverse) {
             if (name != term.text) continue;
-            unseen_count_ -= !std::exchange(sought.is_seen, true);
+            stop_awaiting(&sought);
+            sought.is_seen = true;
+            if constexpr (std::is_same_v<T, JsonValue>)
+                sought.has_text |= entry.kind == JsonValue::text || entry.kind == JsonValue::list;
             return std::make_optional(entry);
         }
-        if (!sought.is_seen && ++sought.miss_count <= 100) {
+        if (sought.is_awaited && (++sought.miss_count <= 100 || has_new_names_)) {
             for (const auto& entry : entries) sought.met(entry.first);
         }
         return std::nullopt;
@@ -399,7 +453,7 @@ private:
     const DeclaredType timestamp_type_{.kind = Kind::timestamp};
     bool reads_headers_;
     FilterTerm root_;
-    std::vector<std::string> shared_names_;
+    std::vector<SharedName> shared_;
     std::vector<std::string> field_names_;
     std::vector<SoughtName> sought_;
     std::size_t unseen_count_ = 0;
@@ -409,6 +463,7 @@ private:
     JsonValue document_;
     std::vector<Member> members_;  // Of `document_`.
     std::deque<Prefix> prefixes_;  // Of `members_`, whose names point into them.
+    bool has_new_names_ = false;   // They differ from those of the record before.
     std::vector<Member> inner_members_;
     std::string changed_;
 };

@@ -4,14 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pabal._base.notices import log_once
 from pabal.search.language import parse
 from pabal.search.terms import FilterError
-
-
-@pytest.fixture(autouse=True)
-def nothing_was_logged():
-    log_once.cache_clear()
 
 
 @pytest.mark.parametrize(
@@ -25,19 +19,15 @@ def nothing_was_logged():
         """"고객 번호".startswith('a')""",
     ],
 )
-def test_a_comparison_of_constants_is_logged_once(where, caplog):
-    parse(where)
-    parse(where)
-    (message,) = caplog.messages
-    assert message.endswith('write value["고객 번호"]')
+def test_a_comparison_of_constants_is_refused(where):
+    with pytest.raises(FilterError, match=r'write value\["고객 번호"\]'):
+        parse(where)
 
 
 def test_the_advice_finds_the_record(pabal_topic, caplog):
     pabal_topic.write([{"고객 번호": "a"}])
     assert pabal_topic.count("""value["고객 번호"] == 'a' and "a" in value and 1 < 2""") == 1
     assert caplog.messages == []
-    assert pabal_topic.count(""""고객 번호" == 'a'""") == 0
-    assert len(caplog.messages) == 1
 
 
 @pytest.mark.parametrize(

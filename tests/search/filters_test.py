@@ -69,7 +69,7 @@ def names(found):
         (r'item.matches("^\w+ t") or city.endswith("울")', "small text"),
         ('2 in tags or "country" in customer', "small float"),
         ('items[-1].sku == "y" and items[0].sku == "x" and items[-3] is None', "null"),
-        ("len(items) == 2 and value.offset == 9 and offset == 4 and partition == 0", "null"),
+        ("len(items) == 2 and value.offset == 9 and _offset == 4 and partition == 0", "null"),
         (r'item.matches("\btea\b")', "small"),
         ('amount > "99" and amount < "1000"', "float text"),
         ("amount == id", "null tombstone"),

@@ -107,10 +107,11 @@ def test_consume_prints_only_matches(shelf, capsys):
         printed = capsys.readouterr()
         return printed.out.split("\n")[:-1], printed.err
 
-    lines, warnings = consume("--where", "n > 3")
+    lines, warnings = consume("--where", "n > 3", status=1)
     assert lines == ['{"n": 4}', '{"n": 5}']
     assert warnings.startswith("pabal: warning: Skipped 1 record without valid JSON.")
-    assert consume("--where", "n > 1", "-n", "1")[0] == ['{"n": 2}']
+    assert "the result is incomplete" in warnings
+    assert consume("--where", "n > 1", "-n", "1", status=1)[0] == ['{"n": 2}']
     for number in (1, 3):
         in_group = consume("--where", "n % 2 == 1", "-n", "1", "-g", shelf.topic)
         assert in_group[0] == [f'{{"n": {number}}}']

@@ -317,15 +317,12 @@ def test_protobuf_is_also_found_by_its_own_json(cluster: Cluster, topic: Topic) 
     assert_found(topic, [0], where=where, key=1, partition=0)
 
 
-def test_a_stored_field_comes_before_that_of_a_deserializer(
-    topic: Topic, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_the_field_of_a_deserializer_comes_before_the_stored_one(topic: Topic) -> None:
     topic.write([{"card": "1234"}, {"card": "5678"}], key="card")
-    assert_found(topic, [1], where="card == '5678'", value_deserializer=lambda _: {"card": "*"})
-    assert caplog.text.count("compares card as it is stored") == 1
+    assert_found(topic, [0, 1], where="card == '*'", value_deserializer=lambda _: {"card": "*"})
     topic.write({"cash": 1})
     assert topic.read("card == '0'", value_deserializer=json.loads) == []
-    with pytest.warns(RuntimeWarning, match="did you mean 'card'"):
+    with pytest.raises(ValueError, match="did you mean 'card'"):
         topic.read("crad == '0'", value_deserializer=json.loads)
 
 

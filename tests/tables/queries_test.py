@@ -171,7 +171,10 @@ def test_an_open_stream_keeps_its_types(topic: Topic) -> None:
     assert first.read_all()["n"].to_pylist() == [1]
 
 
-def test_a_field_of_mixed_types_does_not_block_the_others(topic: Topic) -> None:
+def test_a_field_of_mixed_types_is_refused_by_a_query_that_reads_it(topic: Topic) -> None:
     topic.write([{"n": 1, "p": 1}, {"n": 2, "p": "n/a"}])
-    with pytest.warns(RuntimeWarning, match="column 'p' is text in queries"):
-        assert duckdb.sql("select sum(n), list(p) from topic").fetchall() == [(3, ["1", "n/a"])]
+    with pytest.raises(duckdb.Error, match="offset 1 does not fit"):
+        duckdb.sql("select max(p) from topic").fetchall()
+    assert topic.scan_polars().select("n").sum().collect().item() == 3
+    texts = topic.scan_polars(schema={"p": str})  # noqa: F841
+    assert duckdb.sql("select sum(n), list(p) from texts").fetchall() == [(3, ["1", "n/a"])]

@@ -80,15 +80,14 @@ def test_filters_agree_with_polars_on_every_path(wide: Topic, seed: int) -> None
 def test_times_of_other_producers_are_compared_as_times(cluster: Cluster, topic: Topic) -> None:
     at = {"name": "at", "type": {"type": "long", "logicalType": "timestamp-micros"}}
     schema = {"type": "record", "name": "Visit", "fields": [at, {"name": "key", "type": "int"}]}
-    avro = AvroSerializer(schema, registry=cluster.registry().url)
+    avro = AvroSerializer(schema, registry=cluster.registry().url, subject="Visit")
     topic.write([{"at": "2024-01-01T18:00:00+09:00"}, {"at": "2024-01-01T15:00:00Z"}])
     visits = [{"at": TIMES[index].replace(tzinfo=timezone.utc), "key": 1} for index in (1, 3)]
     topic.write(visits, value_serializer=avro)
     for where, offsets in ("at > '2024-01-01 12:00'", [1, 3]), ("at == '2024-01-01 09:00'", [0, 2]):
         assert [row.offset for row in topic.read(where)] == offsets
         assert [row.offset for row in topic.wait_for(where=where)] == offsets
-    with pytest.warns(RuntimeWarning, match=r"value\.key"):
-        assert topic.count("key == 1") == 0
+    assert topic.count("key == 1") == 2
 
 
 def test_a_filter_sees_the_default_of_a_new_field(cluster: Cluster, topic: Topic) -> None:
@@ -107,10 +106,10 @@ def test_types_apply_within_lists_structures_and_sums(topic: Topic) -> None:
     assert topic.count("price * 3 == 0.3 and '2024-01' < at < '2025' and at < _timestamp")
     assert topic.count("at != ''") == 1
     for doubtful in ("at != 'noon'", "at > '2020-01-01T00:00+09:00'", "at > 2020"):
-        with pytest.warns(RuntimeWarning, match="unexpected type"):
-            assert topic.count(doubtful) == 0
-    with pytest.warns(RuntimeWarning, match="ambiguous time"):
-        assert topic.count("trip.stops[0] < '2024-10-27 02:30'") == 0
+        with pytest.raises(ValueError, match="unexpected type"):
+            topic.count(doubtful)
+    with pytest.raises(ValueError, match="ambiguous time"):
+        topic.count("trip.stops[0] < '2024-10-27 02:30'")
 
 
 @pytest.mark.parametrize("name", ["key", "offset", "partition", "timestamp"])
@@ -120,8 +119,7 @@ def test_a_field_and_the_record_may_share_a_name(topic: Topic, name: str) -> Non
     frame = topic.to_polars(pl.col(f"value.{name}") == -7, columns=[f"value.{name}", f"_{name}"])
     assert frame.rows() == topic.to_polars().select(name, f"_{name}").rows()
     assert duckdb.sql(f'select "{name}" from topic where _{name} notnull').fetchall() == [(-7,)]
-    with pytest.warns(RuntimeWarning, match=f"write value.{name} for the field, or _{name}"):
-        topic.assert_count(0, f"{name} == -7")
+    topic.assert_count(1, f"{name} == -7")
 
 
 def test_a_field_keeps_a_name_with_an_underscore(topic: Topic) -> None:

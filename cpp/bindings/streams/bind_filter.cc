@@ -1,6 +1,7 @@
 #include <pybind11/stl.h>
 
 #include <array>
+#include <optional>
 #include <utility>
 
 #include "bindings/bind.h"
@@ -28,6 +29,7 @@ class FilteringSieve final : public RecordSieve {
 public:
     using Part = columns::FilteredRecord::Part;
     using Verdict = columns::RecordFilter::Verdict;
+    using Position = std::optional<std::pair<std::int64_t, std::int64_t>>;  // Partition, offset.
 
     // `describe` returns the fields of a `Description` for a record, from these headers.
     FilteringSieve(py::handle condition, bool has_registry, std::vector<std::string> header_names,
@@ -45,7 +47,10 @@ public:
     }
 
     std::int64_t encoded_count() const { return encoded_count_; }
-    std::vector<std::string> shared_names() const { return filter_->shared_names(); }
+    std::int64_t decided_count() const { return decided_count_; }
+    Position first_undecodable() const { return first_undecodable_; }
+    std::vector<std::string> text_fields() const { return filter_->text_fields(); }
+    std::vector<std::string> late_fields() const { return filter_->late_fields(); }
 
     // Returns the numbers of incomparable and undecodable records, and the unseen names.
     py::tuple findings() const {
@@ -127,7 +132,9 @@ private:
                             part(parts.key, parts.key_size), part(parts.value, parts.value_size),
                             headers_, key, value, &declared.type});
         incomparable_count_ += verdict == Verdict::incomparable;
-        undecodable_count_ += verdict == Verdict::undecodable;
+        decided_count_ += verdict == Verdict::yes || verdict == Verdict::no;
+        if (verdict == Verdict::undecodable && undecodable_count_++ == 0)
+            first_undecodable_.emplace(batch.partition.value(), parts.offset);
         return verdict;
     }
 
@@ -142,6 +149,8 @@ private:
     std::vector<std::pair<std::string_view, Part>> headers_;
     std::int64_t incomparable_count_ = 0;
     std::int64_t undecodable_count_ = 0;
+    std::int64_t decided_count_ = 0;
+    Position first_undecodable_;
 };
 
 }  // namespace
@@ -153,7 +162,10 @@ void bind_filter(py::module_& module) {
     py::class_<FilteringSieve, RecordSieve>(module, "FilteringSieve")
         .def(py::init<py::handle, bool, std::vector<std::string>, py::object>())
         .def_property_readonly("encoded_count", &FilteringSieve::encoded_count)
-        .def("shared_names", &FilteringSieve::shared_names)
+        .def_property_readonly("decided_count", &FilteringSieve::decided_count)
+        .def_property_readonly("first_undecodable", &FilteringSieve::first_undecodable)
+        .def("text_fields", &FilteringSieve::text_fields)
+        .def("late_fields", &FilteringSieve::late_fields)
         .def("matches", &FilteringSieve::matches, py::arg("record"), py::arg("key"),
              py::arg("value"))
         .def("findings", &FilteringSieve::findings);

@@ -35,7 +35,7 @@ class Declarations:
     ) -> None:
         self._is_deserialized = is_deserialized
         self._read = _names(terms, "member")
-        self._watched = _names(terms, "watch", "if_field")
+        self._watched = _names(terms, "if_field")
         self._outer_fields = _outer_fields(terms)
         self._unquoted = _unquoted_fields(terms)
         self._topic = topic
@@ -72,7 +72,7 @@ class Declarations:
         plan = AvroDefaults(decoder.registry, self._subject, self._read).plan(schema_id)
         is_computed = self._is_deserialized and self._outer_fields - plan.type.columns.keys()
         of_rows = self._read & plan.substitute_names() or self._unquoted & plan.unconverted_names()
-        if not self._read or is_computed or of_rows:
+        if not self._read or is_computed or of_rows or plan.type.kind == "bytes":
             return plan.type, None, 0  # Python decodes the fields that only rows have.
         id_bytes = prefix_bytes if data == record.value else 0  # Else the id is in a header.
         return plan.type, plan.json_of_fields(self._outer_fields), id_bytes

@@ -26,7 +26,7 @@ def decoder_for(topic: str, registry: str | RegistryClient | None) -> RecordDeco
     """Return the decoder of a topic of the brokers, or else that of the registry, if any."""
     if name := internal_records.decoder_of(f"{topic}-0", ""):
         return _InternalDecoder(name)
-    return None if registry is None else Decoder(registry)
+    return None if registry is None else Decoder(registry, topic)
 
 
 class _InternalDecoder:

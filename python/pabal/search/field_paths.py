@@ -53,12 +53,20 @@ def completed(document: Any, paths: list[Path], show: Callable[[], object]) -> A
     return document
 
 
-def differs(document: Any, shown: Any, path: Path) -> bool:
-    """Return whether both have a path, with different scalars at its end."""
-    if not (_has(document, path) and _has(shown, path)):
-        return False
-    stored, other = (reduce(getitem, path, whole) for whole in (document, shown))
-    return isinstance(other, str | int | float) and str(stored) != str(other) and stored != other
+def overlaid(document: Any, paths: list[Path], shown: Any) -> Any:
+    """Return a document in which these paths have the values that a deserializer shows.
+
+    Examples
+    --------
+    >>> overlaid({"price": 2, "n": 1}, [("price",), ("n",)], {"price": 200})
+    {'price': 200, 'n': 1}
+    """
+    for path in paths:
+        if _has(document, path) and _has(shown, path):
+            value = reduce(getitem, path, shown)
+            if not isinstance(value, dict):  # The longer paths choose among its fields.
+                reduce(getitem, path[:-1], document)[path[-1]] = value
+    return completed(document, paths, lambda: shown)
 
 
 def _has(document: Any, path: Path) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
@@ -11,9 +11,10 @@ from pabal._base.plurals import counted
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
 from pabal.search.field_paths import paths_into
+from pabal.search.misspellings import meant_name
 from pabal.search.number_keys import number_in
-from pabal.search.terms import VALUE, FilterError, Term, any_of, call, parsed, walk
-from pabal.serializers import Deserializer, RegistryUnavailableError
+from pabal.search.terms import VALUE, FilterError, LateFieldError, Term, Word, walk
+from pabal.serializers import Deserializer, RegistryUnavailableError, SerializationError
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
@@ -24,7 +25,11 @@ if TYPE_CHECKING:
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
 _MOST = 16_384
 _MOST_DECODED = 5000
-_EQUALITIES = ("equal", "not_equal")
+_POSITIONS = ("partition", "offset", "timestamp")
+_SKIPPING = 'on_error="skip" leaves such records out'
+_UNEXPECTED = (
+    "an unexpected type, such as text where it needs a number, or an invalid or ambiguous time"
+)
 
 Rewrite = Callable[[_core.RecordList], _core.RecordList]
 
@@ -68,21 +73,22 @@ class Sieve:
         self._filter: _core.FilteringSieve | None = None
         self._decoder: RecordDecoder | None = None
         self._views: dict[Part, PartView] = {}
-        self._is_deserialized = False  # Then the core only drops what certainly fails.
-        self._taken_count = 0
+        self._is_deserialized = False  # Then each record passes through Python.
+        self._topic = topic
+        self._needed: set[Part] = set()  # The parts that the filter cannot do without.
+        self._undecoded: ValueError | None = None  # The first of these that failed.
         self._failure_count = 0
         self._failure = ""
         self._core = _core.RecordSieve()
         self._admission: _core.RecordSieve | None = None  # It comes before the rewrites, if any.
         self._rewrites: list[Rewrite] = []
         self._returns_stored = False
-        self._operands: set[str | bytes] = set()  # Fields that may be text without its quotes.
+        self._words: list[Word] = []
         if where is None:
             return
         condition = condition_of(where)
         terms = list(walk(condition))
-        compared = (term._arguments[1] for term in terms if term._function in _EQUALITIES)
-        self._operands = {term._value for term in compared if term._arguments == (parsed(VALUE),)}
+        self._words = [term for term in terms if isinstance(term, Word)]
         from pabal.rows.registry_formats import PARTS  # They load the formats.
         from pabal.search.declarations import HEADERS, Declarations
         from pabal.search.decoding import decoder_for
@@ -94,17 +100,16 @@ class Sieve:
             if Term(f"decoded_{part}") in terms:
                 self._views[part] = view
                 self._is_deserialized |= view.deserializer is not None
+            if Term(f"decoded_{part}") in walk(condition, skips_shared=True):
+                self._needed.add(part)
         describe = Declarations(terms, topic, self._decoder, self._is_deserialized)
         is_decoded = self._decoder is not None or self._is_deserialized
         try:
-            self._core = self._filter = _core.FilteringSieve(
-                condition, is_decoded, HEADERS, describe
-            )
-            if self._is_deserialized:
-                first = _or_lacking_fields(condition, self._views)
-                self._core = _core.FilteringSieve(first, is_decoded, HEADERS, describe)
+            self._filter = _core.FilteringSieve(condition, is_decoded, HEADERS, describe)
         except ValueError as error:
             raise FilterError(str(error)) from None
+        if not self._is_deserialized:
+            self._core = self._filter
 
     def rewrite(self, step: Rewrite, *, returns_stored: bool = False) -> None:
         """Let `poll` judge what a further step makes of the records. Call it before `restrict`."""
@@ -130,7 +135,6 @@ class Sieve:
             taken = self._rewritten(stored) if self._rewrites else stored
             self.read_count += count
             self.read_bytes += size
-            self._taken_count += len(taken)
             if self._is_deserialized or (self._filter and self._filter.encoded_count):
                 records = taken.select(list(map(self.matches, taken)))
             else:
@@ -161,16 +165,83 @@ class Sieve:
         try:
             return self._views[part].json(record) if part in self._views else None
         except ValueError as error:
-            self.note_failure(error, record.key if part == "key" else None)
+            is_number = part == "key" and _is_number(record.key, error)
+            if part in self._needed and not is_number:
+                self.note_failure(error)
+                self._undecoded = self._undecoded or self._refusal(record, part, error)
         data: bytes | None = getattr(record, part)
         return data
 
+    def _refusal(self, record: Record, part: Part, error: ValueError) -> SerializationError:
+        reason = f"cannot be deserialized: {error}; {_SKIPPING}"
+        refusal = SerializationError(record.topic, part, reason, record.partition, record.offset)
+        refusal.__cause__ = error.__cause__
+        return refusal
+
     def note_failure(self, error: Exception, key: bytes | None = None) -> None:
         """Count what could not be decoded, unless it is a ``key`` with a number in binary form."""
-        # A large number starts like the id of a schema.
-        if number_in(key or b"") is None or isinstance(error.__cause__, RegistryUnavailableError):
+        if not _is_number(key, error):
             self._failure_count += 1
             self._failure = self._failure or str(error)
+
+    def check_records(self, *, skips: bool = False) -> None:
+        """Raise an error if a record was misjudged, or could not be decoded unless it ``skips``."""
+        if self._filter is None:
+            return
+        for name in self._filter.late_fields():
+            error = LateFieldError(_ambiguity(name))
+            error.name = name
+            raise error
+        if self._undecoded and isinstance(self._undecoded.__cause__, RegistryUnavailableError):
+            raise self._undecoded.__cause__
+        if skips:
+            return
+        if self._undecoded:
+            raise self._undecoded
+        if place := self._filter.first_undecodable:
+            part = " or ".join(sorted(self._needed)) or "value"
+            hint = "" if self._decoder else "Avro and Protobuf need registry=, and "
+            reason = f"is not JSON that a filter can read; {hint}{_SKIPPING}"
+            raise SerializationError(self._topic, part, reason, *place)
+
+    def check_names(self) -> None:
+        """Raise a `FilterError` for a name that no record has had, if it is plainly a mistake."""
+        if self._filter is None:
+            return
+        texts = {None, *self._filter.text_fields()}
+        words = {word._value for word in self._words if word.beside in texts}
+        for kind, name, known in self._unseen():
+            lack = f"no record that was read has the {kind} {name!r}"
+            others = {*known, *(_POSITIONS if kind == "field" else ())} - {name}
+            if meant := meant_name(name, others):
+                raise FilterError(
+                    f"{lack}; did you mean {meant!r}? If the name is right, pass a function of a "
+                    "row as the filter"
+                )
+            if kind == "field" and name.encode() in words:
+                raise FilterError(
+                    f'{lack}: put a text in quotes, as in "{name}", or write value.{name} for '
+                    "the field"
+                )
+
+    def check(self, *, skips: bool = False) -> None:
+        """Raise an error if the matches among all records that were read cannot be trusted."""
+        self.check_records(skips=skips)
+        self.check_names()
+        if (
+            self._filter
+            and not (skips or self._filter.decided_count)
+            and self._filter.findings()[0]
+        ):
+            raise FilterError(f"it cannot judge any record, because it meets {_UNEXPECTED}")
+
+    def fault(self) -> str | None:
+        """Return the error of `check`, for a reader that goes on."""
+        try:
+            self.check()
+        except (ValueError, RegistryUnavailableError) as error:
+            return str(error).removesuffix(_SKIPPING).removesuffix(", and ").removesuffix("; ")
+        return None
 
     def findings(self) -> Findings:
         """Return why the filter may have missed a match so far."""
@@ -185,41 +256,49 @@ class Sieve:
             parts = counted(self._failure_count, "key or value", "keys or values", commas=True)
             notes.append(f"Cannot decode {parts}; the first: {self._failure}")
         if incomparable_count:
-            notes.append(
-                f"Skipped {_records(incomparable_count)} in which the filter met an unexpected "
-                "type, such as text where it needs a number, or an invalid or ambiguous time."
+            skipped = _records(incomparable_count)
+            notes.append(f"Skipped {skipped} in which the filter met {_UNEXPECTED}.")
+        notes += [f"The filter is ambiguous: {_ambiguity(n)}." for n in self._filter.late_fields()]
+        return Findings(undecoded_count, incomparable_count, [*notes, *self._unseen_notes()])
+
+    def _unseen(self) -> list[tuple[str, str, list[str]]]:
+        """Return the fields and headers that no record has had, with the names in their place."""
+        return [
+            (
+                "header" if is_header else "field",
+                name.decode(errors="replace"),
+                [one.decode(errors="replace") for one in others],
             )
-        notes += [
-            f"In a filter, {name} means the record's {name}, not the field of that name: write "
-            f"value.{name} for the field, or _{name} for the record's."
-            for name in self._filter.shared_names()
+            for is_header, name, others in (self._filter.findings()[2] if self._filter else ())
         ]
-        return Findings(undecoded_count, incomparable_count, [*notes, *self._unseen()])
 
-    def misspellings(self) -> list[str]:
-        """Return the findings about names that no record has, though some have a similar one."""
-        return [note for note, has_similar in self._unseen().items() if has_similar]
-
-    def _unseen(self) -> dict[str, bool]:
-        # The core drops only records that have all fields, so then no field is unseen.
-        has_dropped = self._is_deserialized and self._taken_count < self.admitted_count
-        if self._filter is None or has_dropped:
-            return {}
+    def _unseen_notes(self) -> list[str]:
         from pabal.rows.decoding import is_envelope  # It loads the formats.
 
-        notes = {}
-        for is_header, name, others in self._filter.findings()[2]:
-            sought = name.decode(errors="replace")
-            known = {one.decode(errors="replace").lower(): one for one in others}
-            near = nearest(sought.lower(), known)
-            hint = f"; did you mean {known[near].decode(errors='replace')!r}?" if near else "."
-            if not (near or is_header) and is_envelope(known):
+        notes = []
+        for kind, name, others in self._unseen():
+            known = {one.lower(): one for one in others}
+            near = nearest(name.lower(), known)
+            hint = f"; did you mean {known[near]!r}?" if near else "."
+            if not near and kind == "field" and is_envelope(known):
                 hint = "; unwrap=True filters the rows within these envelopes."
-            elif not (near or is_header) and name in self._operands:
-                hint = f'. To compare with text, put it in quotes: "{sought}".'
-            kind = "header" if is_header else "field"
-            notes[f"No record that was read has the {kind} {sought!r}{hint}"] = bool(near)
-        return notes
+            elif not near and any(word._value == name.encode() for word in self._words):
+                hint = f'. To compare with text, put it in quotes: "{name}".'
+            notes.append(f"No record that was read has the {kind} {name!r}{hint}")
+        return list(dict.fromkeys(notes))
+
+
+def _ambiguity(name: str) -> str:
+    return (
+        f"only some records have a field {name!r}; write value.{name} for the field, or _{name} "
+        f"for the record's {name.lstrip('_')}"
+    )
+
+
+def _is_number(key: bytes | None, error: Exception) -> bool:
+    """Return whether a key is a number in binary form, which may start like a schema's id."""
+    is_outage = isinstance(error.__cause__, RegistryUnavailableError)
+    return number_in(key or b"") is not None and not is_outage
 
 
 def _at_offsets_of(matches: _core.RecordList, stored: _core.RecordList) -> _core.RecordList:
@@ -227,14 +306,6 @@ def _at_offsets_of(matches: _core.RecordList, stored: _core.RecordList) -> _core
     if not (offsets := {record.offset for record in matches}):
         return matches
     return _core.RecordSieve().among(stored.select([record.offset in offsets for record in stored]))
-
-
-def _or_lacking_fields(condition: Term, parts: Iterable[Part]) -> Term:
-    """Return a wider condition, which also holds for records whose JSON lacks a field."""
-    fields = [term for term in walk(condition) if term._function in ("member", "item")]
-    needed = [*fields, *(parsed(Term(part)) for part in parts)]
-    doubts = [condition, *(call("is_null", term) for term in needed)]
-    return any_of(call("maybe", doubt) for doubt in doubts)
 
 
 def _records(count: int) -> str:

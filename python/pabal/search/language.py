@@ -6,16 +6,17 @@ import ast
 import json
 import re
 import warnings
+from collections.abc import Set
 from contextlib import suppress
+from dataclasses import replace
 from decimal import Decimal
 from itertools import pairwise
 
 from pabal._base.arguments import timestamp
-from pabal._base.notices import log_once
 from pabal._base.positions import parse_time
 from pabal.display import printable
 from pabal.search import terms
-from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, call, constant
+from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, Word, call, constant
 
 MOST_CHARACTERS = 4096
 _MOST_DEPTH = 32
@@ -50,6 +51,8 @@ _OPERATORS: dict[type, str] = {
     ast.Mod: "%",
 }
 _CONSTANTS = {"text", "number", "boolean"}
+_CONDITIONS = {"all", "any", "not", "fill_null", "is_null", "has_header", "if_field"}
+_TEXTS = {"key", "value", "header", "lower", "upper"}
 _TESTS = {"contains": "contains", "startswith": "starts_with", "endswith": "ends_with"}
 _CALLS = "len(x), x.contains(), x.startswith(), x.endswith(), x.matches(), x.lower() and x.upper()"
 _STRING = re.compile(r"""("(\\.|[^"\\])*"|'(\\.|[^'\\])*')""")
@@ -77,8 +80,11 @@ _HINTS = {
 _EXAMPLE = 'expected a condition like amount > 100 or "tea" in value'
 
 
-def parse(text: str) -> Term:
-    """Return the condition that a text stands for, or raise a `FilterError`."""
+def parse(text: str, fields: Set[str] = frozenset()) -> Term:
+    """Return the condition that a text stands for, or raise a `FilterError`.
+
+    ``fields`` are the names such as ``offset`` that are known to mean a field.
+    """
     if len(text) > MOST_CHARACTERS:
         raise FilterError(f"it has {len(text):,} characters; the most is {MOST_CHARACTERS:,}")
     if bad := re.search("[\0\ud800-\udfff]", text):
@@ -108,7 +114,7 @@ def parse(text: str) -> Term:
         raise FilterError(reason, indent + at) from None
     except (MemoryError, RecursionError):
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
-    return _Parser(line, indent).whole(tree.body)
+    return _Parser(line, indent, fields).condition(tree.body)
 
 
 def as_filter(typed: str) -> str:
@@ -117,7 +123,7 @@ def as_filter(typed: str) -> str:
     Examples
     --------
     >>> print(as_filter("Green tea"))
-    value.matches('(?i)Green tea') or key.matches('(?i)Green tea')
+    _value.matches('(?i)Green tea') or _key.matches('(?i)Green tea')
     """
     words = typed.strip()
     if re.fullmatch(f"[{_QUOTES}].+[{_QUOTES}]", words) and words[0] not in words[1:-1]:
@@ -131,7 +137,7 @@ def as_filter(typed: str) -> str:
             parse(words)
             return typed
     pattern = "(?i)" + re.sub(r"[][\\.^$*+?{}|()]", r"\\\g<0>", words)
-    return f"value.matches({pattern!r}) or key.matches({pattern!r})"
+    return f"_value.matches({pattern!r}) or _key.matches({pattern!r})"
 
 
 def _text_hint(words: str) -> str:
@@ -147,38 +153,37 @@ def _or_else(term: Term, truth: bool) -> Term:
 
 
 class _Parser:
-    def __init__(self, line: str, indent: int) -> None:
+    def __init__(self, line: str, indent: int, fields: Set[str]) -> None:
         self._source = line.encode()  # Nodes count bytes.
         self._indent = indent
         self._depth = 0
         self._operand_count = 0
-        self._pattern_count = 0
-        self._ambiguous: set[str] = set()  # Names of the record's parts that a field may have.
-        self._fields: set[str] = set()  # Those of the names like `_key` that mean a field now.
-
-    def whole(self, root: ast.expr) -> Term:
-        names = {self._text(node) for node in ast.walk(root) if isinstance(node, ast.Name)}
-        marked = [name for name in names - _PARTS.keys() if name.lstrip("_") in _PARTS]
-        term = self._either(root, sorted(marked))
-        for name in sorted(self._ambiguous):
-            term = call("watch", term, value=name)
-        return term
-
-    def _either(self, root: ast.expr, marked: list[str]) -> Term:
-        """As in a frame, `_key` is the record's key unless a field has that very name."""
-        if not marked:
-            return self.condition(root)
-        as_part = self._either(root, marked[1:])
-        self._fields.add(marked[0])
-        as_field = self._either(root, marked[1:])
-        self._fields.remove(marked[0])
-        return call("if_field", as_field, as_part, value=marked[0])
+        self._patterns: set[ast.expr] = set()
+        self._is_field = dict.fromkeys(fields, True)  # For the names of the record's parts.
 
     def condition(self, node: ast.expr) -> Term:
+        if isinstance(node, ast.BoolOp | ast.UnaryOp) or not (name := self._shared_name(node)):
+            return self._test(node)
+        # As in a frame, `key` and `_key` are the record's key unless a field has that very name.
+        self._is_field[name] = False
+        as_part = self.condition(node)
+        self._is_field[name] = True
+        as_field = self.condition(node)
+        del self._is_field[name]
+        return as_part if as_field == as_part else call("if_field", as_field, as_part, value=name)
+
+    def _shared_name(self, node: ast.expr) -> str | None:
+        """Return a name within a node that may mean a part of the record, or a field."""
+        names = {self._text(one) for one in ast.walk(node) if isinstance(one, ast.Name)}
+        return min(
+            (n for n in names - self._is_field.keys() if n.lstrip("_") in _PARTS), default=None
+        )
+
+    def _test(self, node: ast.expr) -> Term:
         term = self._operand(node)
         if term._function in ("member", "item", "boolean"):
             return _or_else(term, False)
-        if term._function not in ("all", "any", "not", "fill_null", "is_null", "has_header"):
+        if term._function not in _CONDITIONS:
             raise self._error(node, _EXAMPLE)
         return term
 
@@ -251,9 +256,7 @@ class _Parser:
         raise self._error(node, f"{self._text(node)[:40]} cannot be used here")
 
     def _named(self, name: str) -> Term:
-        if name in _PARTS:
-            self._ambiguous.add(name)
-        part = None if name in self._fields else _PARTS.get(name.lstrip("_"))
+        part = None if self._is_field.get(name) else _PARTS.get(name.lstrip("_"))
         return part or _WORDS.get(name) or terms.member(VALUE, name)
 
     def _part(self, whole: ast.expr, name: str) -> Term:
@@ -271,13 +274,15 @@ class _Parser:
         self, function: str, left: ast.expr, right: ast.expr, *, is_listed: bool = False
     ) -> Term:
         one, other = self._operand(left), self._operand(right)
-        self._log_if_constant((left, one), (right, other))
+        self._refuse_constants((left, one), (right, other))
         if NULL in (one, other):
             if function not in ("equal", "not_equal"):
                 raise self._error(left, "compare with None by == or !=")
             is_null = call("is_null", other if one is NULL else one)
             return is_null if function == "equal" else call("not", is_null)
         one, other = self._as_time(left, one, other), self._as_time(right, other, one)
+        if function in ("equal", "not_equal"):
+            one, other = self._as_word(left, one, other), self._as_word(right, other, one)
         compared = terms.compare(function, one, terms.listed(other) if is_listed else other)
         if function in ("equal", "not_equal") and not _CONSTANTS & {one._function, other._function}:
             are_null = call("all", call("is_null", one), call("is_null", other))
@@ -286,18 +291,30 @@ class _Parser:
             )
         return _or_else(compared, function == "not_equal")
 
-    def _log_if_constant(self, *operands: tuple[ast.expr, Term]) -> None:
-        """Warn if a text is compared with another constant.
-
-        The user probably meant a field: double quotes name a column in SQL, but make a text here.
-        """
-        texts = [self._text(node) for node, term in operands if term._function == "text"]
+    def _refuse_constants(self, *operands: tuple[ast.expr, Term]) -> None:
+        """Refuse to compare a text with a constant: in SQL, double quotes name a column."""
+        texts = [node for node, term in operands if term._function == "text"]
         if texts and all(term._function in (*_CONSTANTS, "null") for _, term in operands):
-            name = printable(min(texts, key=lambda text: not text.startswith('"')))
-            log_once(
-                f"the filter compares the text {name} with another constant, so the result is the "
-                f"same for every record; for a field of that name, write value[{name}]"
+            node = min(texts, key=lambda text: not self._text(text).startswith('"'))
+            name = printable(self._text(node))
+            raise self._error(
+                node,
+                f"the text {name} is compared with another constant; for a field of that name, "
+                f"write value[{name}]",
             )
+
+    def _as_word(self, node: ast.expr, term: Term, beside: Term) -> Term:
+        """Mark a bare name such as ``paid`` or ``AB-12``, if a text could stand in its place."""
+        if isinstance(node, ast.BinOp) and re.fullmatch(r"\w+(-\w+)+", self._text(node)):
+            first, second = term._arguments
+            return replace(term, _arguments=(self._as_word(node.left, first, beside), second))
+        if not isinstance(node, ast.Name) or term._function != "member":
+            return term
+        if beside._function in _TEXTS or node.id.lower() in (*_WORDS, "none"):
+            return Word("member", term._arguments, term._value)
+        if beside._function == "member" and isinstance(beside._value, bytes):
+            return Word("member", term._arguments, term._value, beside=beside._value.decode())
+        return term
 
     def _as_time(self, node: ast.expr, term: Term, beside: Term) -> Term:
         if beside._function != "timestamp" or term._function != "text":
@@ -313,7 +330,9 @@ class _Parser:
             joint, function = ("all", "not_equal") if is_negated else ("any", "equal")
             tests = (self._comparison(function, left, one, is_listed=True) for one in right.elts)
             return call(joint, *tests)
-        whole, part = self._operand(right, may_be_headers=True), self._operand(left)
+        is_whole = self._text(right) == "value"  # Also beside a field of that name.
+        whole = VALUE if is_whole else self._operand(right, may_be_headers=True)
+        part = self._operand(left)
         if whole is _HEADERS and part._function == "text":
             found = call("has_header", value=part._value)
         elif whole is _HEADERS or part is NULL:
@@ -323,6 +342,7 @@ class _Parser:
         elif whole._function in ("text", "number"):  # Python would search for a substring of it.
             raise self._error(right, f"write a list as [{self._text(right)}]")
         else:
+            part = self._as_word(left, part, whole)
             found = _or_else(terms.compare("contains", whole, terms.listed(part)), False)
         return call("not", found) if is_negated else found
 
@@ -334,13 +354,14 @@ class _Parser:
             case (("lower" | "upper"), []):
                 return call(name, terms.plain(subject))
             case "matches", [ast.Constant(str(pattern))]:
-                self._pattern_count += 1
-                if self._pattern_count > _MOST_PATTERNS:
+                self._patterns.add(node)
+                if len(self._patterns) > _MOST_PATTERNS:
                     raise self._error(node, f"it has more than {_MOST_PATTERNS} patterns")
                 pattern = pattern.replace("\b", r"\b")  # Without r"", Python reads a backspace.
                 return _or_else(terms.matches(subject, pattern), False)
             case _, [argument] if name in _TESTS:
                 part = self._operand(argument)
-                self._log_if_constant((receiver, subject), (argument, part))
+                self._refuse_constants((receiver, subject), (argument, part))
+                part = self._as_word(argument, part, subject)
                 return _or_else(terms.compare(_TESTS[name], subject, part), False)
         raise self._error(node, f"cannot call {name} like this: the functions are {_CALLS}")

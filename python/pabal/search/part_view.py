@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from pabal._base.notices import log_once
 from pabal.records import Record
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.protobuf_types import message_fields
 from pabal.rows.python_data import as_data
 from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.search.decoding import Part, RecordDecoder
-from pabal.search.field_paths import completed, differs, paths_into
+from pabal.search.field_paths import completed, overlaid, paths_into
 from pabal.search.terms import Term
 from pabal.serializers import FORMATS, Deserializer
 
@@ -19,7 +18,7 @@ _AS_STORED = [FORMATS[name][1] for name in ("bytes", "string", "json")]
 
 
 class PartView:
-    """A field is taken from the record's JSON if that has it, and otherwise from its row."""
+    """A field is taken from the deserializer's result, the record's JSON, or its row."""
 
     def __init__(
         self,
@@ -31,7 +30,6 @@ class PartView:
         self._part: Part = part
         self._paths = paths_into(Term(part), terms)
         self._decoder = decoder
-        self._is_checked = False
         self.deserializer = None if deserializer in _AS_STORED else deserializer
 
     def json(self, record: Record) -> bytes | None:
@@ -68,16 +66,5 @@ class PartView:
                 document = show()
                 return document if isinstance(document, bytes) else to_json(document).encode()
             if self._paths:
-                if not self._is_checked:  # Once, since it costs a call of the deserializer.
-                    self._log_changed_fields(document, show())
-                return to_json(completed(document, self._paths, show)).encode()
+                return to_json(overlaid(document, self._paths, show())).encode()
         return None
-
-    def _log_changed_fields(self, document: object, shown: object) -> None:
-        self._is_checked = True
-        for path in self._paths:
-            if differs(document, shown, path):
-                log_once(
-                    f"the filter compares {'.'.join(map(str, path))} as it is stored, but the "
-                    "deserializer changes it: to compare its result, pass a function of a row"
-                )

@@ -15,7 +15,7 @@ Ending = Literal["end", "limit", "max_bytes", "cancelled"]
 
 _ENDINGS = {
     None: "still reading",
-    "end": "some partitions could not be read",
+    "end": "incomplete",
     "limit": "stopped at the limit",
     "max_bytes": "stopped at the size limit",
     "cancelled": "cancelled",
@@ -44,6 +44,8 @@ class Report:
         The next offset of each partition that may have more. Pass it as ``start`` to continue.
     problems : mapping of int to str
         The partitions that could not be read, each with the reason.
+    filter_error : str or None
+        Why the filter could not work, such as a misspelled field. `pabal.Topic.read` raises this.
     notes : tuple of str
         A sentence for everything that may hide a match, including the counts and problems above.
 
@@ -63,16 +65,21 @@ class Report:
     rest: Mapping[int, int] = field(default_factory=dict)
     problems: Mapping[int, str] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
+    filter_error: str | None = None
 
     @property
     def is_complete(self) -> bool:
-        """Whether all chosen records were read, and all matches among them returned."""
-        return self.ending == "end" and not self.problems
+        """Whether all chosen records were read and judged, and all matches returned."""
+        return self.ending == "end" and not (self.problems or self.filter_error)
 
     def __str__(self) -> str:
         matches = counted(self.match_count, "match", "matches", commas=True)
         read = counted(self.read_count, "record", commas=True)
         state = "complete" if self.is_complete else _ENDINGS[self.ending]
+        if self.ending == "end" and self.problems:
+            state = "some partitions could not be read"
+        elif self.ending != "end" and self.filter_error:
+            state += ", incomplete"
         return "\n".join([f"{matches} in {read}; {state}", *self.notes])
 
 

@@ -5,8 +5,7 @@ Functions without operands are constants and the parts of a record. ``json`` par
 have their name, index, pattern or operator as the term's value. As in Streams, null gives null.
 
 ``bytes`` decodes a field that is declared as bytes. ``maybe`` is true unless its operand is false.
-``if_field`` is its first operand if the record has the named field, and otherwise its second.
-``watch`` is its operand, and reports whether a record has the named field.
+``if_field`` is its second operand until a record has the named field, and from then on its first.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ _SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
 
 
 class FilterError(ValueError):
-    """A filter that is not understood.
+    """A filter that is not understood, or that cannot work on the records.
 
     Attributes
     ----------
@@ -45,6 +44,12 @@ class FilterError(ValueError):
         return f"invalid filter{where}: {self.args[0]}"
 
 
+class LateFieldError(FilterError):
+    """A name such as ``offset`` turned out to be a field after records had been judged."""
+
+    name = ""
+
+
 @dataclass(frozen=True)
 class Term:
     """A node. Its fields are named as in a Streams expression, so one binding reads both."""
@@ -57,6 +62,13 @@ class Term:
 
 class _Bytes(Term):
     """A constant that was given as bytes."""
+
+
+@dataclass(frozen=True)
+class Word(Term):
+    """A field whose name may be a text that lacks its quotes."""
+
+    beside: str | None = None  # The field that it is compared with; None for any other text.
 
 
 NULL = Term("null")
@@ -168,13 +180,16 @@ def paths_in(term: Term) -> list[tuple[str, ...]]:
     return list(dict.fromkeys(path for operand in inner._arguments for path in paths_in(operand)))
 
 
-def walk(term: Term) -> Iterator[Term]:
-    """Yield a term and all within it. One that is used several times comes once."""
+def walk(term: Term, *, skips_shared: bool = False) -> Iterator[Term]:
+    """Yield a term and all within it. One that is used several times comes once.
+
+    ``skips_shared`` leaves out what applies only if a name such as ``key`` is a field.
+    """
     seen, waiting = set(), [term]
     while waiting:
         if id(term := waiting.pop()) not in seen:
             seen.add(id(term))
-            waiting += term._arguments
+            waiting += term._arguments[skips_shared and term._function == "if_field" :]
             yield term
 
 

@@ -284,6 +284,7 @@ class Search:
             rest=rest,
             problems=problems,
             notes=(*self._notes, *self._reader.notes(), *notes),
+            filter_error=sieve.fault(),
         )
 
 

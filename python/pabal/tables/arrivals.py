@@ -20,7 +20,9 @@ from pabal.consumer import Consumer, poller_of, watch_truncations
 from pabal.descriptions import TopicPartition
 from pabal.group import Group, final_commits_of
 from pabal.records import Record
+from pabal.search import language
 from pabal.search.filtering import fields_in
+from pabal.search.terms import LateFieldError
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.options import Condition, Filter, WaitOptions, check_options, is_of_polars
 from pabal.tables.row import Row
@@ -68,6 +70,8 @@ class Arrivals:
             fields = self._expression.fields
         self._decoder = RowDecoder(options, topic, fields)
         self._sieve = self._decoder.sieve(condition)
+        self._text = where if isinstance(where, str) else ""
+        self._late_fields: set[str] = set()
         self._noun = "record" if where is None and key is None else "matching record"
         self._matches: dict[TopicPartition, list[Row]] = {}  # Not filtered by Polars yet.
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
@@ -125,11 +129,6 @@ class Arrivals:
                 premature = commits
             if before < count or self._open:  # Later records may stem from later input.
                 raise NotYet(self)
-            if not count and (doubts := self._sieve.misspellings()):
-                raise ValueError(
-                    f"the filter for {self._topic} seems misspelled. {doubts[0]} "
-                    "If the name is right, pass a function of a row as where="
-                )
             if commits:
                 commits.warn_of_omission()
             if commits and commits == premature:
@@ -176,6 +175,7 @@ class Arrivals:
             if not client.left:
                 raise TimeoutError(fetcher.outages.explain("it could not be read to its end"))
             self._poll(_BUSY_POLL)
+        self._sieve.check_names()
         return self._count
 
     def _follow_partitions(self, client: Client) -> None:
@@ -197,7 +197,7 @@ class Arrivals:
                 self._matches[place] = []
 
     def _start_over(self) -> None:
-        """Forget what was read, since a log has lost some of it."""
+        """Forget what was read, since a log has lost some of it or the filter has changed."""
         for place, rows in self._matches.items():
             self._consumer.seek(place, min(self._firsts[place], self._consumer.position(place)))
             rows.clear()
@@ -234,6 +234,12 @@ class Arrivals:
                 self._other_count += 1
                 self._others.append(record)
             self._unjudged.popleft()
+        try:
+            self._sieve.check_records(skips=self._decoder.misfits.skips)
+        except LateFieldError as error:
+            self._late_fields.add(error.name)
+            self._sieve = self._decoder.sieve(language.parse(self._text, self._late_fields))
+            self._start_over()
 
     def _is_since(self, record: Record) -> bool:
         """``since`` may lie beyond the end of the log, where no consumer can start."""
@@ -254,6 +260,7 @@ class Arrivals:
     def _result(self) -> Rows:
         if self._expression and self._expression.failure:
             raise self._expression.failure
+        self._sieve.check(skips=self._decoder.misfits.skips)
         self._decoder.misfits.report()
         for note in self._sieve.findings().notes:
             warn(f"reading {self._topic}: {note}")

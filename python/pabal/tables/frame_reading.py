@@ -19,7 +19,7 @@ from pabal._base.notices import warn
 from pabal.records import Record
 from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
+from pabal.rows.column_types import NULL, Columns, Type, structure_of
 from pabal.rows.inference import PLAIN, USUAL_DIGITS
 from pabal.search.decoding import Part
 from pabal.search.terms import VALUE, Term, member
@@ -164,9 +164,9 @@ class FrameReader:
     def learn(self, scan: Scan | HeldRows, examples: Sequence[Record] = ()) -> None:
         """Make the columns fit the records of a scan, or only some examples, without keeping them.
 
-        A field of several types becomes text, so that it does not block queries of the others.
+        A field of several types is refused only by a query that reads it.
         """
-        for _ in self._decode(scan, examples, takes_text=scan.options.get("on_error") != "skip"):
+        for _ in self._decode(scan, examples, is_learning=True):
             pass
         self._complete_types(scan)
 
@@ -184,6 +184,11 @@ class FrameReader:
     def row_type(self) -> Type:
         """The fields that are known."""
         return structure_of(self._values.types)
+
+    @property
+    def first_skipped(self) -> str:
+        """Why the first record was left out, if one was."""
+        return self._decoder.misfits.first
 
     def term_of(self, name: str) -> Term | None:
         """Return a column as a part of a condition, if the core sees the values of the frame."""
@@ -238,16 +243,20 @@ class FrameReader:
             ):
                 yield index, (keep(rows[at]), evidence[at])
 
-        runs: list[tuple[int, Any]] = []
-        knowledge: object = None
-        while knowledge != self._knowledge():
-            runs, knowledge = [], None
-            for batch in self._decode(self._scan):
+        def read() -> list[tuple[int, Any]]:
+            runs: list[tuple[int, Any]] = []
+            knowledge: object = None
+            while knowledge != self._knowledge():
+                runs, knowledge = [], None
+                for batch in self._decode(self._scan):
+                    knowledge = knowledge or self._knowledge()
+                    if knowledge == self._knowledge():
+                        runs += pieces(batch)
+                self._complete_types(self._scan)
                 knowledge = knowledge or self._knowledge()
-                if knowledge == self._knowledge():
-                    runs += pieces(batch)
-            self._complete_types(self._scan)
-            knowledge = knowledge or self._knowledge()
+            return runs
+
+        runs = self._scan.settled(read) if isinstance(self._scan, Scan) else read()
         self._decoder.misfits.report()
         runs.sort(key=itemgetter(0))
         return [piece for _, piece in runs or pieces(_Decoded(batch_of([]), {}, {}))]
@@ -256,7 +265,7 @@ class FrameReader:
         return self._keys.knowledge, self._values.knowledge
 
     def _decode(
-        self, scan: Scan | HeldRows, examples: Sequence[Record] = (), *, takes_text: bool = False
+        self, scan: Scan | HeldRows, examples: Sequence[Record] = (), *, is_learning: bool = False
     ) -> Generator[_Decoded, None, None]:
         """Yield the records that fit, batch by batch."""
         self._decoder.misfits.clear()
@@ -273,8 +282,9 @@ class FrameReader:
                 self._notes = pandas_notes(headers) or self._notes
                 keys, of_keys = self._keys.read(batch, headers) if self._needs_keys else ({}, {})
                 fields, of_values = self._values.read(batch, headers)
-                while takes_text and self._take_as_text(batch, of_values):
-                    fields, of_values = self._values.read(batch, headers)
+                if is_learning:
+                    blamed = self._fields.blamed
+                    of_values = {row: why for row, why in of_values.items() if not blamed(why)}
                 if scan is self._scan and not (examples or scan.options.get("latest")):
                     change_notices.log_unchanged(self.topic, headers, self._shown())
                 reasons = of_values | of_keys
@@ -286,19 +296,6 @@ class FrameReader:
                 kept += len(batch) - len(reasons)
                 yield _Decoded(batch, keys, fields).without(reasons)
         self._fields.follow_majority()
-
-    def _take_as_text(self, batch: Any, reasons: dict[int, str]) -> bool:
-        for row in sorted(reasons):
-            if name := self._fields.blamed(reasons[row]):
-                partition, offset = _position(batch, row)
-                warn(
-                    f"column {name!r} is text in queries, because {self.topic}-{partition} at "
-                    f"offset {offset} has another type than other records: cast it, or query "
-                    'scan_polars(schema=..., on_error="skip")'
-                )
-                self._fields.types = self._fields.types | {name: ANY}
-                return True
-        return False
 
     def _complete_types(self, scan: Scan | HeldRows) -> None:
         """Add the columns that no chosen record has, so that queries work on an empty range."""

@@ -17,7 +17,7 @@ from copy import copy
 from datetime import datetime
 from functools import partial
 from itertools import chain, islice
-from typing import Any
+from typing import Any, TypeVar
 
 from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.duration import seconds
@@ -30,10 +30,11 @@ from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
 from pabal.rows.unwrapping import Unwrapper
+from pabal.search import language
 from pabal.search.filtering import Sieve, fields_in
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
-from pabal.search.terms import Term
+from pabal.search.terms import LateFieldError, Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
 from pabal.tables.change_notices import log_altered_columns, log_hidden_deletes, log_limits
 from pabal.tables.decoding import RowDecoder
@@ -41,6 +42,8 @@ from pabal.tables.newest import newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 from pabal.tables.unchanged_values import History, UnchangedValues
+
+T = TypeVar("T")
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -92,6 +95,9 @@ class Scan:
         self.rest: dict[int, int] = {}
         self.is_sequential = False
         self.shows_progress = True
+        self._text = where if isinstance(where, str) else ""
+        self._late_fields: set[str] = set()
+        self._skips = options.get("on_error") == "skip"
         self._login = login
         self._admin = admin
         self._bookmark = bookmark = Bookmark(topic, admin, options)
@@ -121,7 +127,7 @@ class Scan:
         if backwards and self._bookmark.is_used:
             raise TypeError("tail() takes neither group nor positions: use read() or head()")
         decoder, self.rest = self.decoder(), {}
-        with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
+        with self._chosen(is_merged=True, backwards=backwards) as lists:
             rows = decoder.rows_in(lists)
             test = self.where if callable(self.where) else None
             yield from islice(filter(test, rows), self.limit)
@@ -131,16 +137,26 @@ class Scan:
 
     def listed_rows(self, *, backwards: bool = False) -> list[Row]:
         """Return all `rows`, with less work for the garbage collector than `list` would cause."""
-        return list_of_rows(self.rows(backwards=backwards))
+        return self.settled(lambda: list_of_rows(self.rows(backwards=backwards)))
+
+    def settled(self, read: Callable[[], T]) -> T:
+        """Return the result of a pass, which is repeated if a name turns out to be a field."""
+        while True:
+            try:
+                return read()
+            except LateFieldError as error:
+                self._late_fields.add(error.name)
+                self.where = language.parse(self._text, self._late_fields)
 
     def records(self, *, backwards: bool = False) -> Generator[Record, None, None]:
         """Yield the undecoded records. The caller applies `limit` and a callable filter."""
-        with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
+        with self._chosen(is_merged=True, backwards=backwards) as lists:
             yield from chain.from_iterable(lists)
 
     def lists(self) -> Generator[RecordList, None, None]:
         """Yield undecoded records in lists, as they arrive. Only each partition is in order."""
-        return self._chosen()
+        with self._chosen() as lists:
+            yield from lists
 
     def batches(
         self, decoder: RowDecoder, kept: Callable[[], int]
@@ -159,7 +175,7 @@ class Scan:
         # With a limit, the partitions are merged by timestamp, so that a frame has the same records
         # as `rows`. Without one, all records are read anyway, and the merge is skipped.
         is_merged = self.limit is not None and not self.is_sequential
-        with closing(self._chosen(is_merged=is_merged)) as lists:
+        with self._chosen(is_merged=is_merged) as lists:
             while room():
                 while len(pending) < room() and pending.size_bytes < _BATCH_BYTES:
                     if (more := next(lists, None)) is None:
@@ -181,12 +197,14 @@ class Scan:
 
         They have to be read, because compaction and transactions leave offsets without a record.
         """
-        may_skip = self.options.get("on_error", "raise") != "raise"
-        if callable(self.where) or may_skip:
+        return self.settled(self._count)
+
+    def _count(self) -> int:
+        if callable(self.where) or self.options.get("on_error", "raise") != "raise":
             return sum(1 for _ in self.rows())
         self.columns = set()
         count = 0
-        with closing(self._chosen()) as lists:
+        with self._chosen() as lists:
             for records in lists:
                 count += len(records)
                 if self.limit is not None and count >= self.limit:
@@ -222,9 +240,11 @@ class Scan:
         with closing(whole_topic.records(backwards=True)) as records:
             return list(islice(records, count))
 
+    @contextmanager
     def _chosen(
         self, *, is_merged: bool = False, backwards: bool = False
-    ) -> Generator[RecordList, None, None]:
+    ) -> Iterator[Iterator[RecordList]]:
+        """Provide the matches of one pass. Afterwards, raise an error if the filter has failed."""
         decoder = self.decoder()
         sieve = decoder.sieve(None if callable(self.where) else self.where)
         if self._is_latest and self.offsets is None:
@@ -233,10 +253,12 @@ class Scan:
             sieve.rewrite(self._unchanged)
         if decoder.unwraps:
             sieve.rewrite(partial(self._unwrapped, decoder))
-        try:
-            yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
-        finally:
-            decoder.misfits.report()
+        lists = self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
+        with closing(lists):
+            yield lists
+        sieve.check(skips=self._skips)
+        self._warn(*sieve.findings().notes)
+        decoder.misfits.report()
 
     def _unwrapped(self, decoder: RowDecoder, stored: RecordList) -> RecordList:
         records = decoder.unwrapper(stored)
@@ -318,7 +340,7 @@ class Scan:
         """Yield a connected reader, and a function to call after each poll.
 
         The function takes the fraction that has been read. It shows the progress, and raises an
-        error if a partition cannot be read.
+        error if a partition cannot be read, or the filter cannot judge a record.
         """
         level = self.options.get("isolation_level", "read_committed")
         settings = dict(self._login)
@@ -329,6 +351,7 @@ class Scan:
             if reader.problems:
                 partition, reason = min(reader.problems.items())
                 raise PabalError(f"cannot read {self.topic}-{partition}: {reason}")
+            sieve.check_records(skips=self._skips)
             if self.shows_progress:
                 show(share, f"reading {self.topic}")
 
@@ -341,7 +364,7 @@ class Scan:
                 yield reader, advance
             finally:
                 if not reader.problems:
-                    self._warn(*reader.notes(), *sieve.findings().notes)
+                    self._warn(*reader.notes())
 
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
         firsts = self._firsts | self._bookmark.load()

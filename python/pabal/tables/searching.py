@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import items
@@ -38,6 +39,7 @@ def search_by_function(
 
     found = search(topic=topic, where=RecordTest(matches), **arguments)
     decoder.misfits.report()
+    found.report = replace(found.report, filter_error=decoder.misfits.first or None)
     return found
 
 
@@ -58,6 +60,9 @@ def search_by_polars(
     options |= {name: arguments[name] for name in arguments.keys() & _SHARED_OPTIONS}
     settings = arguments.keys() & {"bootstrap_servers", *AdminSettings.__annotations__}
     scan = Scan(topic, {name: arguments[name] for name in settings}, None, options, admin)
-    positions = set(FrameReader(scan, where=where).matching_positions().iter_rows())
+    reader = FrameReader(scan, where=where)
+    positions = set(reader.matching_positions().iter_rows())
     test = RecordTest(lambda record: (record.partition, record.offset) in positions)
-    return search(topic=topic, where=test, **arguments)
+    found = search(topic=topic, where=test, **arguments)
+    found.report = replace(found.report, filter_error=reader.first_skipped or None)
+    return found

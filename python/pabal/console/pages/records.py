@@ -122,7 +122,7 @@ def _state(found: Results) -> tuple[Tone, str]:
     report = found.report
     if report.ending is None:
         return "info", "Live" if found.query.order == "live" else "Searching"
-    if report.problems:
+    if report.problems or report.filter_error:
         return "warn", "Incomplete"
     if report.ending == "cancelled":
         return "plain", "Stopped"
