@@ -2,6 +2,8 @@
 
 import random
 import sys
+from decimal import Decimal
+from functools import reduce
 
 import polars
 import pytest
@@ -108,3 +110,24 @@ def test_wide_rows_that_use_their_fields_get_no_warning(cluster):
     topic = cluster.create_topic("features", replace=True)
     topic.write([{"of": {f"c{index}": 1 for index in range(250)}}] * 5000)
     assert len(topic.to_arrow()) == 5000
+
+
+def test_names_that_are_data_meet_the_limit_whatever_their_type(pabal_cluster):
+    kept = []
+    for price in (1, Decimal("1.50")):
+        topic = pabal_cluster.create_topic(f"prices-{type(price).__name__}")
+        topic.write({"n": n, "paid": {f"sku{n}": price}} for n in range(1010))
+        with pytest.warns(RuntimeWarning):
+            kept.append(len(topic.to_polars(on_error="skip")))
+        assert len(topic.to_polars(schema={"paid": str})) == 1010
+    assert kept == [999, 999]
+
+
+def test_a_deep_row_with_declared_types_is_named_or_skipped(topic):
+    deep = reduce(lambda inner, _: {"a": inner}, range(300), Decimal(1))
+    topic.write([{"n": 1}, {"n": 2, "a": deep}, {"n": 3}])
+    with pytest.raises(ValueError, match="offset 1"):
+        topic.to_polars()
+    with pytest.warns(RuntimeWarning, match="skipped 1 record"):
+        assert topic.to_polars(on_error="skip")["n"].to_list() == [1, 3]
+    assert topic.to_polars(columns=["n"])["n"].to_list() == [1, 2, 3]

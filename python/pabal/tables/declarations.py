@@ -15,7 +15,7 @@ from pabal.rows.column_types import NULL, TEXT, Columns, Type, structure_of
 from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS
 from pabal.rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
 from pabal.rows.registry_formats import SCHEMA_IDS
-from pabal.tables.json_columns import json_object, mask_of
+from pabal.tables.json_columns import MAX_DEPTH, json_object, mask_of
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".
 
@@ -41,10 +41,16 @@ def _distinct(column: Any) -> list[Any]:
 def frame_columns(headers: Headers) -> Columns:
     """Return the columns of a frame for those that one record declares."""
     try:
-        return {name: frame_type(kind) for name, kind in layout_of(headers).columns.items()}
+        columns = layout_of(headers).columns.items()
+        # The value of a deeper field is refused, with the position of its record.
+        return {name: frame_type(kind) if _is_shallow(kind) else NULL for name, kind in columns}
     except ValueError as error:
         warn(f"the declared types of a record are ignored: {error}")
         return {}
+
+
+def _is_shallow(kind: Type, depth: int = 1) -> bool:
+    return depth <= MAX_DEPTH and all(_is_shallow(one.type, depth + 1) for one in kind.fields)
 
 
 def frame_type(kind: Type) -> Type:

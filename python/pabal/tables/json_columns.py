@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
@@ -19,12 +19,12 @@ from pabal._base.notices import warn
 from pabal.rows.arrow_types import arrow_type, pa, pc
 from pabal.rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
 from pabal.rows.csv_layout import MAX_COLUMNS
-from pabal.rows.inference import USUAL_DIGITS, type_of, widened
+from pabal.rows.inference import USUAL_DIGITS, type_of, widened, widened_columns
 from pabal.rows.json_values import NUMBER, from_json, to_json, to_text
 from pabal.rows.type_names import is_real
 from pabal.tables.core_columns import read_json
 
-_MAX_DEPTH = 48  # Arrow allows 64.
+MAX_DEPTH = 48  # Arrow allows 64.
 _MANY_FIELDS = 200
 _MANY_CELLS = 1_000_000  # About 10 MB.
 _UNWANTED = Type("null", form="untyped")  # The core only checks the syntax of such a field.
@@ -79,6 +79,28 @@ class JsonColumns:
     def declare(self, types: Columns) -> None:
         """Make the columns fit these types too."""
         self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}
+
+    def combined(self, declarations: Sequence[Columns], first: Any) -> Columns:
+        """Return what a batch with this ``first`` value declares, up to the limit of fields.
+
+        The rows of the other declarations are then refused like rows that declare nothing.
+        """
+        if not declarations:
+            return {}
+        self._add_names(first)
+        combined: Columns = {}
+        paths = set(_paths(structure_of(self.types)))
+        for given in declarations:
+            types = {name: kind if self._is_open(name) else NULL for name, kind in given.items()}
+            own = set(_paths(structure_of(types)))
+            paths -= {path[:end] for path in own for end in range(len(path))}
+            if own <= paths or len(paths) + len(own - paths) <= max(MAX_COLUMNS, 10 * len(own)):
+                paths |= own
+                combined = widened_columns(combined, types)
+        return combined
+
+    def _is_open(self, name: str) -> bool:
+        return name not in self.chosen and (self._wanted is None or name in self._wanted)
 
     def read(self, values: Any, declared: Columns) -> tuple[dict[str, Any], dict[int, str]]:
         """Return the columns, and why some rows do not fit them. A null is a row of nulls."""
@@ -181,8 +203,7 @@ class JsonColumns:
         """Return a number of fields that a member of a row adds at least."""
         if self._names.types is not self.types:
             self._names = _Names.of(self.types)
-        is_open = name not in self.chosen and (self._wanted is None or name in self._wanted)
-        return _unknown_count({name: value}, self._names.tree) if is_open else 0
+        return _unknown_count({name: value}, self._names.tree) if self._is_open(name) else 0
 
 
 class _TooManyFieldsError(ValueError):
@@ -205,6 +226,14 @@ class _Names:
     def of(types: Columns) -> _Names:
         count = _field_count(row := structure_of(types))
         return _Names(types, _tree_of(row), count)
+
+
+def _paths(kind: Type, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the paths of the fields that `_field_count` counts."""
+    for field in kind.fields:
+        yield from _paths(field.type, (*path, field.name))
+    if not kind.fields:
+        yield path
 
 
 def _tree_of(kind: Type) -> Any:
@@ -299,6 +328,6 @@ def _is_entry(item: object) -> bool:
 
 
 def _field_count(kind: Type, depth: int = 0) -> int:
-    if depth > _MAX_DEPTH:
+    if depth > MAX_DEPTH:
         raise ValueError("a field is nested too deeply; schema={name: str} keeps it as text")
     return sum(_field_count(field.type, depth + 1) for field in kind.fields) or 1

@@ -132,6 +132,8 @@ class PartColumns:
         """Return the form that fits this batch and all earlier ones."""
         if self.is_deserialized or (self._avro and self._has_schema_ids(data, headers)):
             return "deserialized"
+        if self._part == "value" and self._decoder.value_format:
+            return "deserialized"
         if self._form == "objects" or (self._part == "value" and _has_object(data)):
             return "objects"
         has_chosen_type = self._part in self._fields.chosen
@@ -145,7 +147,7 @@ class PartColumns:
 
     def _declared_types(self, batch: Any, headers: Headers) -> Columns:
         """Return the types that the headers declare; NULL where the values are to decide."""
-        declared: Columns = {}
+        declarations = []
         for declaration, _ in declarations_in(batch, headers):
             types = frame_columns(declaration)
             self._unlimited_decimals |= unlimited_decimals(declaration)
@@ -156,8 +158,9 @@ class PartColumns:
                 evident = {name: kind for name, kind in types.items() if kind in _EVIDENT_TYPES}
                 self._fallback_types = evident | self._fallback_types
                 types |= dict.fromkeys(evident, NULL)
-            declared = widened_columns(declared, types)
-        return declared
+            declarations.append(types)
+        first = batch[self._part].drop_null()[: int(self._form == "objects")]
+        return self._fields.combined(declarations, first)
 
     def _possible_fields(self, batch: Any, declared: Columns) -> list[str]:
         """Leave out the fields that no value has, as after a stream program dropped them."""
