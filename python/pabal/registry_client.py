@@ -31,6 +31,7 @@ SchemaType = Literal["AVRO", "JSON", "PROTOBUF"]
 References = Mapping[str, tuple[str, int]]  # Subject and version, by the name that is imported.
 
 _MAX_RESPONSE_BYTES = 2**26
+_UNKNOWN_SUBJECT = 40401
 # Like 5xx, these statuses say nothing about the schema.
 _UNAVAILABLE = (403, 408, 429)
 # The requests that change nothing. Look-ups and checks of compatibility are posted.
@@ -146,6 +147,24 @@ class RegistryClient:
         body = _body(schema, schema_type, references)
         return _registered(self.request("POST", _path(subject), body))
 
+    def is_compatible(
+        self,
+        subject: str,
+        schema: object,
+        *,
+        schema_type: SchemaType = "AVRO",
+        references: References | None = None,
+    ) -> bool:
+        """Return whether the subject's rule of compatibility allows a schema as its next version."""
+        path = f"/compatibility{_path(subject)}/versions"
+        try:
+            answer = self.request("POST", path, _body(schema, schema_type, references))
+        except RegistryError as error:
+            if error.code != _UNKNOWN_SUBJECT:
+                raise
+            return True
+        return bool(answer["is_compatible"])
+
     def schema(self, schema_id: int | uuid.UUID, *, serialized: bool = False) -> RegisteredSchema:
         """Return a schema by id or GUID; with ``serialized``, Protobuf as a base64 descriptor."""
         query = "?format=serialized" if serialized else ""
@@ -208,6 +227,21 @@ class RegistryClient:
         if status >= 500 or status in _UNAVAILABLE:
             raise ConnectionError(f"HTTP {status}: {message}")
         raise RegistryError(message, status, code)
+
+
+def latest_schema(registry: RegistryClient, subject: str) -> RegisteredSchema | None:
+    """Return the latest schema of a subject; None if it has none."""
+    try:
+        return registry.version(subject)
+    except RegistryError as error:
+        if error.status != 404:
+            raise
+        return None
+
+
+def client_of(registry: str | RegistryClient, timeout: Duration = 60.0) -> RegistryClient:
+    """Return a client as it is, or one for a URL."""
+    return RegistryClient(registry, timeout=timeout) if isinstance(registry, str) else registry
 
 
 def read_only_client(registry: str | RegistryClient) -> RegistryClient:

@@ -94,12 +94,12 @@ def test_a_map_of_protobuf(topic: Topic, url: str) -> None:
 def test_damaged_avro_among_other_formats(topic: Topic, avro: Avro) -> None:
     serializer = avro(record("Sale", cups="int"))
     data = serializer.for_topic({"cups": 1}, topic.name)
-    topic.write([b'{"cups":2}', data, data[:-1], b"\0\0\1\0\0\2"], value_serializer="bytes")
+    topic.write([data, data, data[:-1], b"\0\0\1\0\0\2", b'{"cups":2}'], value_serializer="bytes")
     topic.write([data[5:]], headers={"__value_schema_id": data[:5]}, value_serializer="bytes")
     with pytest.raises(SerializationError, match=r"offset 2 .*truncated"):
         topic.to_polars()
-    with pytest.warns(RuntimeWarning, match="skipped 2 records"):
-        assert topic.to_polars(on_error="skip")["cups"].to_list() == [2, 1, 1]
+    with pytest.warns(RuntimeWarning, match="skipped 3 records"):
+        assert topic.to_polars(on_error="skip")["cups"].to_list() == [1, 1, 1]
 
 
 @pytest.fixture

@@ -21,11 +21,17 @@ from pabal.command.parser import CommandParser, count
 from pabal.command.record_output import print_polled
 from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
-from pabal.command.text_serializers import add_serializer_options, printed_part
+from pabal.command.text_serializers import (
+    add_registry_option,
+    add_serializer_options,
+    printed_part,
+    registry_of,
+)
 from pabal.consumer import poller_of
 from pabal.errors import PabalError
 from pabal.records import Record
 from pabal.reset import Shift, parse_place
+from pabal.rows.registry_formats import Decoder
 from pabal.search.filtering import Sieve
 
 __all__ = ["add_options"]
@@ -62,9 +68,7 @@ def add_options(parser: CommandParser) -> None:
         metavar="FILTER",
         help="print only matching records, e.g. 'amount > 100 and \"tea\" in value'",
     )
-    parser.add_argument(
-        "--registry", metavar="URL", help="a schema registry, for --where on Avro and Protobuf"
-    )
+    add_registry_option(parser, "to print Avro and Protobuf as JSON")
     add_serializer_options(parser, "deserializer")
     add_consumer_options(parser)
     parser.add_argument(
@@ -75,20 +79,17 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _consume(options: Namespace) -> int:
-    if options.registry is not None and options.where is None:
-        raise PabalError(
-            "--registry is used only by --where, and does not decode the printed records: "
-            "add --where, or leave out --registry"
-        )
     with user_errors():
         topic = options.topics[0] if len(options.topics) == 1 else ""
-        sieve = Sieve(options.where, registry=options.registry, topic=topic)
+        sieve = Sieve(options.where, registry=registry_of(options), topic=topic)
         times, stop = _limits(options)
     try:
         _print_records(options, sieve, times, stop)
     finally:  # Also after Ctrl-C, which ends --follow.
         for note in sieve.findings().notes:
             print(f"pabal: warning: {note}", file=sys.stderr)
+    if fault := sieve.fault():
+        raise PabalError(f"the result is incomplete: {fault}")
     return 0
 
 
@@ -104,8 +105,11 @@ def _limits(options: Namespace) -> tuple[range, int]:
 
 def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
     line_of = _formatter(options)
-    if options.key_deserializer or options.value_deserializer:
-        line_of = partial(_deserialized_line, line_of, options)
+    # `pabal produce` restores the bytes of such a dump, so the environment must not change it.
+    registry = options.registry if options.json or options.format == "json" else registry_of(options)
+    if registry or options.key_deserializer or options.value_deserializer:
+        decoders = {name: Decoder(registry, name) for name in options.topics if registry}
+        line_of = partial(_deserialized_line, line_of, options, decoders)
     count = 0
     progress = Progress(lambda: f"{counted(sieve.read_count, 'record')} read", beside=[sys.stdout])
     with open_consumer(options) as (consumer, end):
@@ -123,6 +127,9 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     records = list(filter(sieve.matches, records))
             if options.since is not None or options.until is not None:
                 records = [one for one in records if one.timestamp in times and one.offset < stop]
+            if records and options.where is not None:
+                with user_errors():
+                    sieve.check_names()
             records = records[:wanted]
             print_polled(consumer, records, (line_of(record) + b"\n" for record in records))
             count += len(records)
@@ -143,11 +150,12 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
 
 
 def _deserialized_line(
-    line_of: Callable[[Any], bytes], options: Namespace, record: Record
+    line_of: Callable[[Any], bytes], options: Namespace, decoders: dict[str, Decoder], record: Record
 ) -> bytes:
     shown = SimpleNamespace(**{name: getattr(record, name) for name in _FIELDS})
-    shown.key = printed_part(record, "key", options.key_deserializer)
-    shown.value = printed_part(record, "value", options.value_deserializer)
+    decoder = decoders.get(record.topic)
+    shown.key = printed_part(record, "key", options.key_deserializer, decoder)
+    shown.value = printed_part(record, "value", options.value_deserializer, decoder)
     return line_of(shown)
 
 

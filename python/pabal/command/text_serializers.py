@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
+import os
 from argparse import Namespace
 from collections.abc import Callable
 from functools import partial
-from typing import Literal, get_args
+from typing import TYPE_CHECKING, Literal, get_args
 from uuid import UUID
 
 from pabal.command.parser import CommandParser
 from pabal.errors import PabalError
 from pabal.records import Record
+from pabal.search.number_keys import number_in
 from pabal.serializers import FORMATS, Format, Serializer
 
-__all__ = ["add_serializer_options", "printed_part", "serializers_of"]
+if TYPE_CHECKING:
+    from pabal.rows.registry_formats import Decoder
+
+__all__ = [
+    "add_registry_option",
+    "add_serializer_options",
+    "printed_part",
+    "registry_of",
+    "serializers_of",
+]
 
 _PARTS = ("key", "value")
 # The other formats are stored as they are typed, and are only checked.
@@ -37,6 +48,17 @@ def add_serializer_options(parser: CommandParser, kind: str) -> None:
         )
 
 
+def add_registry_option(parser: CommandParser, purpose: str) -> None:
+    """Add ``--registry``."""
+    words = f"a schema registry, {purpose}; default: $SCHEMA_REGISTRY_URL"
+    parser.add_argument("--registry", metavar="URL", help=words)
+
+
+def registry_of(options: Namespace) -> str | None:
+    """Return the URL of the schema registry that a command is to use."""
+    return options.registry or os.environ.get("SCHEMA_REGISTRY_URL") or None
+
+
 def serializers_of(options: Namespace) -> dict[str, Serializer]:
     """Return the arguments of a producer that these options ask for."""
     names = {f"{part}_serializer": getattr(options, f"{part}_serializer") for part in _PARTS}
@@ -54,15 +76,27 @@ def _stored(name: str, typed: bytes | str | None) -> bytes | None:
     return data
 
 
-def printed_part(record: Record, part: Literal["key", "value"], name: str | None) -> bytes | None:
-    """Return a key or value as text, with the deserializer of this name."""
+def printed_part(
+    record: Record, part: Literal["key", "value"], name: str | None, decoder: Decoder | None = None
+) -> bytes | None:
+    """Return a key or value as text, with the deserializer of this name or by its schema."""
     data: bytes | None = getattr(record, part)
-    if data is None or name is None:
+    if data is None or not (name or decoder):
         return data
+    place = f"{record.topic}-{record.partition} at offset {record.offset}"
+    if name is None:
+        try:
+            return decoded.json if decoder and (decoded := decoder.decode(record, part)) else data
+        except ValueError as error:
+            if part == "key" and number_in(data) is not None:  # It only starts like an id.
+                return data
+            raise PabalError(
+                f"cannot read the {part} in {place}: {error}; --{part}-deserializer bytes prints "
+                "it as it is"
+            ) from error
     try:
         value = FORMATS[name][1](data)
     except ValueError as error:
-        place = f"{record.topic}-{record.partition} at offset {record.offset}"
         raise PabalError(
             f"cannot read the {part} in {place} as {name}: {error}; leave out "
             f"--{part}-deserializer to print it as it is"

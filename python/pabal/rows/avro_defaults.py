@@ -58,4 +58,4 @@ class AvroDefaults:
 
     @cached_property
     def _reader(self) -> AvroReader:
-        return AvroReader(registry=self._registry)  # It needs fastavro.
+        return AvroReader(registry=self._registry, subject=self._subject)  # It needs fastavro.

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
-from pabal import _core
+from pabal import _core, registry_client
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
 from pabal.rows.avro import from_avro, own_name
@@ -20,6 +20,7 @@ from pabal.rows.decoding import restore_variants
 from pabal.rows.json_values import from_json, to_text
 from pabal.rows.layout import layout_of
 from pabal.schemas import AvroExtension
+from pabal.schemas.avro_bytes import as_plain_avro
 from pabal.schemas.schema_ids import Field as Side
 from pabal.schemas.schema_ids import registry_of
 
@@ -97,18 +98,13 @@ class AvroReader(AvroExtension):
     def decode(self, written: Reading, data: bytes) -> tuple[Any, Reading]:
         if written.connect_schema:
             return super().decode(written.payload_schema, data), written
-        return from_json(written.json.of_value(data)), written
+        return from_json(written.json.of_value(as_plain_avro(written.schema, data))), written
 
 
 def latest_schema(registry: RegistryClient, subject: str) -> Any:
     """Return the latest schema of a subject; None if it has none in Avro."""
-    try:
-        schema = registry.version(subject)
-    except RegistryError as error:
-        if error.status != 404:
-            raise
-        return None
-    return schema if schema.schema_type == "AVRO" else None
+    schema = registry_client.latest_schema(registry, subject)
+    return schema if schema and schema.schema_type == "AVRO" else None
 
 
 def _as_in_payload(node: dict[str, Any]) -> dict[str, Any]:

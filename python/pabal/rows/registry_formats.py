@@ -76,13 +76,17 @@ def frame_in(data: bytes) -> tuple[int | uuid.UUID, bytes, int] | None:
 
 
 class Decoder:
-    """Decodes by the schemas of a registry. It asks once for each id, also if that fails."""
+    """Decodes by the schemas of a registry. It asks once for each id, also if that fails.
 
-    def __init__(self, registry: str | RegistryClient) -> None:
+    With a ``topic``, the fields of Avro have the names of the latest schema of its values.
+    """
+
+    def __init__(self, registry: str | RegistryClient, topic: str = "") -> None:
         if not isinstance(registry, str | RegistryClient):
             kind = type(registry).__name__
             raise TypeError(f"registry must be a URL or a RegistryClient, not {kind}")
         self.registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self._subject = topic and f"{topic}-value"
         self._types: dict[int | uuid.UUID, str] = {}
         self._unknown: dict[int | uuid.UUID, str] = {}
         self._outage = ""
@@ -130,10 +134,10 @@ class Decoder:
         return self._types[schema_id]
 
     def _reader(self, kind: str) -> Callable[[bytes], object]:
-        from pabal.schemas import AvroDeserializer, ProtobufDeserializer
+        from pabal.schemas import AvroExtension, ProtobufDeserializer
 
         if kind == "AVRO":
-            return AvroDeserializer(registry=self.registry)
+            return AvroExtension(registry=self.registry, subject=self._subject)
         return ProtobufDeserializer(registry=self.registry)
 
 

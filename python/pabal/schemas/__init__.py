@@ -26,6 +26,8 @@ from typing import Any
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
 from pabal.registry_client import References, RegisteredSchema, RegistryClient, is_json_text
+from pabal.schemas.avro_aliases import Aliases
+from pabal.schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
 from pabal.schemas.avro_values import fitted
 from pabal.schemas.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
 from pabal.schemas.schema_imports import (
@@ -93,8 +95,11 @@ class AvroSerializer(SchemaSerializer):
         self._schema = _parsed_avro(schema, self._imports)
         self._named: dict[str, Any] = {}
         self._avro.parse_schema(self._schema, self._named)
+        self._is_raw = is_bytes(self._schema) and (schema_id is not None or registry is not None)
 
     def _encode(self, data: Any) -> bytes:
+        if self._is_raw and isinstance(data, bytes | bytearray | memoryview):
+            return without_length(bytes(data))
         out = io.BytesIO()
         value = fitted(data, self._schema, self._named)
         self._avro.schemaless_writer(out, self._schema, value, strict=True)
@@ -141,7 +146,7 @@ class AvroDeserializer(SchemaDeserializer):
 
     def _decode(self, written: Any, data: bytes) -> Any:
         writer, reader = (self._schema, None) if written is None else (written, self._schema)
-        source = io.BytesIO(data)
+        source = io.BytesIO(data := as_plain_avro(written, data))
         value = self._avro.schemaless_reader(source, writer, reader)
         if source.tell() != len(data):
             rest = counted(len(data) - source.tell(), "byte")
@@ -150,10 +155,20 @@ class AvroDeserializer(SchemaDeserializer):
 
 
 class AvroExtension(AvroDeserializer):
-    """A base for other parts of pabal, which override the two steps of decoding."""
+    """A base for other parts of pabal, which override the two steps of decoding.
+
+    With a ``subject``, the fields have the names of its latest schema.
+    """
+
+    def __init__(self, *, registry: str | RegistryClient, subject: str | None = None) -> None:
+        super().__init__(registry=registry)
+        assert self._registry
+        self._aliases = Aliases(self._registry, subject) if subject else None
 
     def prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
         """Return a writer's schema in the form that `decode` takes."""
+        if self._aliases:
+            schema, imports = self._aliases.applied(schema, imports)
         return super()._prepare(schema, imports)
 
     def decode(self, written: Any, data: bytes) -> Any:
@@ -348,7 +363,7 @@ class ProtobufDeserializer(SchemaDeserializer):
 
     def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
         if self._registry is not None:
-            return _protobuf_file(schema, imports)
+            return protobuf_file(schema, imports)
         return schema if isinstance(schema, type) else schema.DESCRIPTOR
 
     def _decode(self, written: Any, data: bytes) -> Any:
@@ -434,7 +449,7 @@ def _validate(validator: Any, data: object) -> None:
         raise ValueError(f"{path}{error.message}")
 
 
-def _protobuf_file(schema: str, imports: Mapping[str, str]) -> Any:
+def protobuf_file(schema: str, imports: Mapping[str, str]) -> Any:
     """Return the ``FileDescriptor`` of a schema in base64, in a pool of its own."""
     parse = library("google.protobuf.descriptor_pb2", "protobuf").FileDescriptorProto.FromString
     files: dict[str, Any] = {}
@@ -462,7 +477,7 @@ def _indexes_of(descriptor: Any) -> bytes:
         descriptor = parent
     if path == [0]:
         return b"\0"
-    return b"".join(_varint(number) for number in (len(path), *path))
+    return b"".join(varint(number) for number in (len(path), *path))
 
 
 def _messages_in(owner: Any) -> list[Any]:
@@ -470,16 +485,6 @@ def _messages_in(owner: Any) -> list[Any]:
     if hasattr(owner, "nested_types"):
         return list(owner.nested_types)
     return list(owner.message_types_by_name.values())
-
-
-def _varint(number: int) -> bytes:
-    number <<= 1  # Zigzag encoding of a number that is not negative.
-    out = bytearray()
-    while number > 0x7F:
-        out.append(number & 0x7F | 0x80)
-        number >>= 7
-    out.append(number)
-    return bytes(out)
 
 
 def _read_indexes(data: bytes) -> tuple[list[int], bytes]:

@@ -13,6 +13,7 @@ from pabal.rows.avro_defaults import AvroDefaults
 from pabal.rows.avro_plan import AvroPlan, Defaults
 from pabal.rows.column_types import Type, structure_of
 from pabal.rows.registry_formats import Part, frame_in
+from pabal.schemas.avro_bytes import is_bytes
 
 
 class Texts(NamedTuple):
@@ -74,7 +75,8 @@ class AvroTexts:
             if prefix not in self._seen and (frame := frame_in(prefix)) and frame[0]:
                 with suppress(RegistryError):  # `RowDecoder` reports it for each record.
                     if self._registry.schema(frame[0]).schema_type == "AVRO":
-                        self._schemas[prefix] = self._versions.schema(frame[0])
+                        schema = self._versions.schema(frame[0])
+                        self._schemas |= {} if is_bytes(schema) else {prefix: schema}
                 self._seen.add(prefix)
         if len(self._plans) == len(self._schemas):
             return

@@ -13,7 +13,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._core import RecordList, RowIterator
 from pabal.records import Record
-from pabal.registry_client import urls_of
+from pabal.registry_client import RegistryError, client_of, latest_schema, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.inference import type_of
 from pabal.rows.json_values import ExactNumber, from_json
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     from pabal.rows.avro_defaults import AvroDefaults
     from pabal.streams import Expr
 
+_REGISTRY_SECONDS = 2.0
+_BINARY_FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf"}
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
 _OF_FORMATS = [deserializer for _, deserializer in FORMATS.values()]
 
@@ -51,7 +53,7 @@ class Misfits:
             raise ValueError(f"on_error must be 'raise' or 'skip', not {on_error!r}")
         self.skips = on_error == "skip"
         self._count = 0
-        self._first = ""
+        self.first = ""
 
     def add(self, topic: str, partition: int, offset: int, part: Part, reason: str) -> None:
         """Refuse one record."""
@@ -60,16 +62,16 @@ class Misfits:
         if not self.skips:
             raise error
         self._count += 1
-        self._first = self._first or str(error)
+        self.first = self.first or str(error)
 
     def clear(self) -> None:
         """Forget the skipped records, which are about to be read again."""
-        self._count, self._first = 0, ""
+        self._count, self.first = 0, ""
 
     def report(self) -> None:
         """Warn of the skipped records."""
         if self._count:
-            warn(f"skipped {counted(self._count, 'record', commas=True)}; the first: {self._first}")
+            warn(f"skipped {counted(self._count, 'record', commas=True)}; the first: {self.first}")
 
 
 class RowDecoder:
@@ -92,13 +94,24 @@ class RowDecoder:
             "value": deserializer_of(options.get("value_deserializer"), "value_deserializer"),
         }
         registry = options.get("registry")
-        self._schemas = None if registry is None else Decoder(registry)
+        self._schemas = None if registry is None else Decoder(registry, topic)
         self.registry = registry
         self.has_registry = registry is not None
 
     def has_deserializer(self, part: Part) -> bool:
         """Return whether the caller has chosen a deserializer for the key or the value."""
         return self._chosen[part] is not None
+
+    @cached_property
+    def value_format(self) -> str | None:
+        """Avro or Protobuf, if the topic's schema demands that of every value."""
+        if self.registry is None or not self.topic or self.unwraps or self._chosen["value"]:
+            return None
+        with suppress(RegistryError, RegistryUnavailableError):  # Reading JSON needs no registry.
+            registry = client_of(self.registry, _REGISTRY_SECONDS)
+            if schema := latest_schema(registry, f"{self.topic}-value"):
+                return _BINARY_FORMATS.get(schema.schema_type)
+        return None
 
     def sieve(self, where: str | Expr | Term | None, *, ignores_names: bool = False) -> Sieve:
         """Return the sieve for a filter and the option ``key``, which finds what the rows show."""
@@ -133,7 +146,7 @@ class RowDecoder:
         return RowIterator(
             lists,
             row_of=self.row,
-            has_shortcut=not any(self._chosen.values()),
+            has_shortcut=not (any(self._chosen.values()) or self.value_format),
             row_class=Row,
             headers_class=RowHeaders,
             number_class=ExactNumber,
@@ -172,6 +185,8 @@ class RowDecoder:
                 if self.fields and part == "value" and self._schemas.type_of(frame[0]) == "AVRO":
                     self._defaults.plan(frame[0]).add_defaults(value)
                 return value
+            if part == "value" and self.value_format:
+                raise ValueError(f"it is not in {self.value_format}, as the topic's schema is")
         except (RegistryUnavailableError, ImportError):
             raise
         except Exception as error:  # A deserializer may raise anything.
