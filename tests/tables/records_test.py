@@ -140,7 +140,7 @@ def test_a_refused_record_is_named_or_counted(topic: Topic) -> None:
         ([{"a": 1}, {"b": 1}], {"key": "a"}, "index 1 .* no field 'a' for the key"),
         ([{"a": 1}, {"a": object()}], {}, "index 1 .* cannot be written as JSON"),
         ([1, 2], {"keys": ["a"]}, "1 key for 2 rows"),
-        ([{"at": None}], {"timestamp": "at"}, "timestamp must be"),
+        ([{"at": None}], {"time": "at"}, "timestamp must be"),
         ([1], {"delimiter": ";"}, "only be given for a CSV file"),
         ("tea", {}, "no file 'tea'"),
     ],

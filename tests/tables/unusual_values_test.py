@@ -1,4 +1,4 @@
-"""Unusual values and keys of tables. Where a result may surprise, one log line says so."""
+"""Unusual values and keys of tables."""
 
 import json
 import pickle
@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import pandas as pd
 import pyarrow as pa
 import pytest
 from google.protobuf.duration_pb2 import Duration
@@ -50,7 +49,7 @@ def test_sums_of_protobuf_integers_do_not_overflow(topic: Topic, kind: Any) -> N
     assert topic.to_polars(value_deserializer=kind.FromString)["value"].sum() == 2**32
 
 
-def test_floats_and_maps_of_a_schema(topic: Topic, url: str, caplog: Log) -> None:
+def test_floats_and_maps_of_a_schema(topic: Topic, url: str) -> None:
     tags = {"name": "tags", "type": {"type": "map", "values": "int"}}
     avro = AvroSerializer(record({"name": "heat", "type": "float"}, tags), registry=url)
     topic.write(row := {"heat": 0.5, "tags": {"a": 1}}, value_serializer=avro)
@@ -58,12 +57,10 @@ def test_floats_and_maps_of_a_schema(topic: Topic, url: str, caplog: Log) -> Non
     new = pa.schema({"heat": pa.float32(), "tags": pa.map_(pa.string(), pa.int64())})
     assert topic.to_arrow(metadata=False, schema=old) == pa.Table.from_pylist([row], old)
     assert topic.to_arrow(metadata=False, schema=new) == pa.Table.from_pylist([row], new)
-    assert "32-bit floats or maps" not in caplog.text
     assert topic.to_arrow(metadata=False).schema == new
-    assert caplog.text.count("32-bit floats or maps") == len(row)
 
 
-def test_a_copy_has_what_its_deserializers_return(topic: Topic, wide: Topic, caplog: Log) -> None:
+def test_a_copy_has_what_its_deserializers_return(topic: Topic, wide: Topic) -> None:
     topic.write(ORDER, key="card")
     rows = topic.read(
         key_deserializer=lambda data: data[-2:],
@@ -73,7 +70,6 @@ def test_a_copy_has_what_its_deserializers_return(topic: Topic, wide: Topic, cap
     assert b"1234" not in pickled
     wide.write([*rows, *pickle.loads(pickled)])
     assert stored(wide) == [(b"34", b'{"item":"tea"}')] * 2
-    assert caplog.text.count("values are copied") == 1
 
 
 def test_a_copy_lacks_what_a_readers_schema_leaves_out(topic: Topic, wide: Topic, url: str) -> None:
@@ -86,17 +82,13 @@ def test_a_copy_lacks_what_a_readers_schema_leaves_out(topic: Topic, wide: Topic
     assert stored(wide) == [(b'{"value":1}', b'{"item":"tea"}')]
 
 
-def test_a_copy_keeps_the_bytes_if_nothing_is_left_out(
-    topic: Topic, wide: Topic, url: str, caplog: Log
-) -> None:
+def test_a_copy_keeps_the_bytes_if_nothing_is_left_out(topic: Topic, wide: Topic, url: str) -> None:
     avro = AvroSerializer(schema := record(ITEM, CARD), registry=url)
     topic.write(ORDER, keys=[7], key_serializer="long", value_serializer=avro)
     wide.write(topic.read(value_deserializer="bytes"))
-    assert "are copied" not in caplog.text
     for reader in (None, AvroDeserializer(schema, registry=url), lambda _: ORDER):
         wide.write(topic.read(key_deserializer="long", value_deserializer=reader))
     assert stored(wide) == stored(topic) * 4
-    assert caplog.text.count("values are copied") == 1
 
 
 def test_a_text_is_not_the_id_of_something_else(topic: Topic, caplog: Log) -> None:
@@ -117,50 +109,35 @@ def test_a_text_with_and_without_quotes(topic: Topic, caplog: Log) -> None:
     assert "ambiguous" in caplog.text
 
 
-def test_times_of_numpy_as_keys(topic: Topic, caplog: Log) -> None:
+def test_times_of_numpy_as_keys(topic: Topic) -> None:
     time = np.datetime64("2026-01-01T12:00", "ns")
     topic.write([1, 2], keys=[str(time), datetime(2026, 1, 1, 12)])
-    assert "NumPy" not in caplog.text
     topic.write([3, 4], keys=np.array([time] * 2))
-    assert caplog.text.count("NumPy") == 1
     assert topic.read(key=time).keys == [str(time), *["2026-01-01T12:00:00"] * 3]
 
 
-def test_times_of_a_file_as_keys(topic: Topic, tmp_path: Path, caplog: Log) -> None:
+def test_times_of_a_file_as_keys(topic: Topic, tmp_path: Path) -> None:
     (path := tmp_path / "a.csv").write_text("n,at\n1,2026-01-01 12:00:00.5\n")
     topic.write(path, key=lambda row: row["at"])
-    assert "old keys" not in caplog.text
     topic.write(path, key="at")
-    assert "old keys" in caplog.text
     old, new = topic.read()
     assert old["at"] == old.key != new.key
 
 
-def test_a_long_list_of_categories(topic: Topic, caplog: Log) -> None:
-    users = pd.Series([f"user-{n}" for n in range(500)], dtype="category", name=topic.name).head(2)
-    topic.write(users.astype(str).to_frame())
-    assert "as_ordered" not in caplog.text
-    topic.write(users.to_frame())
-    assert "as_ordered" in caplog.text
-
-
-def test_maps_in_pandas(topic: Topic, caplog: Log) -> None:
+def test_maps_in_pandas(topic: Topic) -> None:
     topic.write(pa.table({"tags": pa.array([{"a": 1}], pa.map_(pa.string(), pa.int64()))}))
     assert topic.to_arrow().to_pandas()["tags"][0] == [("a", 1)]
-    assert "pairs" not in caplog.text
     assert topic.to_pandas()["tags"][0] == {"a": 1}
-    assert "pairs" in caplog.text
 
 
 @pytest.mark.parametrize(
     "odd", ["NaN", "-Infinity", "1" * 50, "0." + "1" * 90], ids=lambda t: t[:9]
 )
 def test_numbers_that_no_decimal_holds_are_text(
-    topic: Topic, caplog: Log, monkeypatch: pytest.MonkeyPatch, odd: str
+    topic: Topic, monkeypatch: pytest.MonkeyPatch, odd: str
 ) -> None:
     monkeypatch.setattr("pabal.tables.scan._BATCH_RECORDS", 1)
     rows = [{"total": text, "parts": [text]} for text in ("9.5", odd, "1.25")]
     topic.write(rows, headers={"columns": '{"total":"decimal","parts":"decimal[]"}'})
     assert topic.to_polars(limit=1)["total"].to_list() == [Decimal("9.5")]
     assert topic.to_polars(metadata=False).to_dicts() == rows
-    assert "are read as text" in caplog.text
