@@ -17,9 +17,9 @@ from pabal.schemas import (
     AvroSerializer,
     _message_at,
     _parsed_avro,
-    _protobuf_file,
     _validate,
     _validator,
+    protobuf_file,
 )
 from pabal.schemas.schema_ids import _ID, _id_bytes
 
@@ -62,7 +62,7 @@ def _json(text: str, schema: str, imports: Mapping[str, str]) -> bytes:
 
 
 def _protobuf(text: str, schema: str, imports: Mapping[str, str]) -> bytes:
-    file = _protobuf_file(schema, imports)
+    file = protobuf_file(schema, imports)
     factory = library("google.protobuf.message_factory", "protobuf")
     message = factory.GetMessageClass(_message_at(file, [0]))()
     library("google.protobuf.json_format", "protobuf").Parse(
