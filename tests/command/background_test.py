@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -15,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+import pabal
 from pabal.command.background import BackgroundCluster, clusters
 from pabal.command.cli import main
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
@@ -171,3 +173,58 @@ def test_the_script_of_the_manual(run: Run) -> None:
     command += "export PABAL_BOOTSTRAP_SERVER=:\n"  # Never the default address.
     subprocess.run(["sh", "-ec", command + script], check=True)
     assert run("cluster status") == ""
+
+
+def test_a_data_folder_that_has_become_empty_is_refused(run: Run, tmp_path: Path) -> None:
+    disk = tmp_path / "disk"
+    address = run(f"cluster up --port 0 --data-dir {disk} --topic orders").split()[-1]
+    assert disk.stat().st_mode & 0o777 == 0o700
+    assert run(f"config get topic orders retention.ms -b {address}") == "-1\n"
+    run("cluster down")
+    disk.rename(tmp_path / "unmounted")
+    for line in ("cluster up", "cluster start 0"):
+        assert "has run before" in run(line, 1)
+    (tmp_path / "unmounted").rename(disk)
+    run("cluster up")
+    assert run(f"topic list -b {address}") == "orders\n"
+
+
+def test_a_data_folder_has_the_same_limits_in_python_and_the_shell(
+    run: Run, tmp_path: Path
+) -> None:
+    pabal.Cluster(data_dir=tmp_path / "disk", config={"log.retention.hours": 1}).close()
+    address = run(f"cluster up --port 0 --data-dir {tmp_path}/disk --topic orders").split()[-1]
+    assert run(f"config get topic orders retention.ms -b {address}") == "3600000\n"
+
+
+def test_deleting_takes_the_log_dirs_but_not_the_users_files(
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    options = "-c log.dirs=a,b -c metadata.log.dir=m -c pabal.shards=2 --registry"
+    address = run(f"cluster up streams --port 0 {options} --topic orders --topic old").split()[2]
+    run(f"topic delete old -b {address}")
+    others = [tmp_path / "a/notes.txt", tmp_path / "pabal/streams/ledger/identity"]
+    for path in others:
+        path.parent.mkdir(exist_ok=True)
+        path.touch()
+    monkeypatch.chdir(tmp_path / "pabal")
+    assert "its data are deleted" in run("cluster down streams --delete")
+    left = {path for path in tmp_path.rglob("*") if path.is_file()}
+    assert left == {*others, tmp_path / "pabal/.lock"}
+
+
+def test_deleting_spares_the_data_of_another_cluster(run: Run, tmp_path: Path) -> None:
+    disk = tmp_path / "disk"
+    for name in ("first", "second"):
+        run(f"cluster up {name} --port 0 --data-dir {disk} --topic orders")
+        run(f"cluster down {name}")
+    assert "forgotten" in run("cluster down first --delete")
+    with pabal.Cluster(data_dir=disk) as cluster:
+        assert "another broker uses" in run("cluster down second --delete", 1)
+        assert list(cluster.topics()) == ["orders"]
+    shutil.rmtree(disk)
+    with pabal.Cluster(data_dir=disk) as cluster:
+        cluster.create_topic("orders")
+    assert "forgotten" in run("cluster down second --delete")
+    assert (disk / "broker-0/orders-0").is_dir()

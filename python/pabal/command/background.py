@@ -10,7 +10,6 @@ import contextlib
 import fcntl
 import json
 import os
-import shutil
 import signal
 import subprocess
 from collections.abc import Iterator, Mapping
@@ -21,10 +20,12 @@ from typing import TYPE_CHECKING
 
 from pabal._base.ports import free_port
 from pabal._base.private import write_private
+from pabal._base.properties import list_items
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._base.state import make_state_directory, state_directory
 from pabal._base.watchdog import start_time
 from pabal._requests import Client
+from pabal.command.background_data import cluster_id_in, delete_log_directories, remove
 from pabal.command.background_registry import BackgroundRegistry
 from pabal.command.connection import user_errors
 from pabal.command.equipment import security_for
@@ -35,9 +36,19 @@ if TYPE_CHECKING:
     from pabal.cluster.keyring import Keyring
     from pabal.cluster.limits import Limits
 
-__all__ = ["BackgroundBroker", "BackgroundCluster", "clusters", "locked", "state_directory"]
+__all__ = [
+    "BackgroundBroker",
+    "BackgroundCluster",
+    "clusters",
+    "locked",
+    "state_directory",
+    "with_absolute_paths",
+]
 
 _FILE = "cluster.json"
+_FILES = ("broker-*.properties", "broker-*.log", "registry.*", "faults", "keys")
+_FILES_OF_DATA = ("pabal-limits.properties", "pabal-brokers.json")
+_DIRECTORY_SETTINGS = ("log.dirs", "metadata.log.dir")
 
 
 def clusters() -> list[str]:
@@ -148,6 +159,12 @@ class BackgroundCluster:
     def data_dir(self) -> Path:
         """The folder that holds the brokers' log directories."""
         return Path(self.brokers[0].directory).parent
+
+    def log_directories(self) -> list[Path]:
+        """The log directories of all brokers."""
+        given = [one for key in _DIRECTORY_SETTINGS for one in list_items(self.config.get(key, ""))]
+        usual = [] if "log.dirs" in self.config else [one.directory for one in self.brokers]
+        return [*map(Path, usual + given)]
 
     @property
     def is_like_kafka(self) -> bool:
@@ -326,6 +343,7 @@ class BackgroundCluster:
         from pabal.cluster.directory import ClusterDirectory
 
         self._check_directory()
+        self._check_data()
         make_state_directory(self.name)
         ClusterDirectory(self.data_dir).create()
         limits = self._limits()
@@ -362,6 +380,16 @@ class BackgroundCluster:
                     self.data_dir,
                     "XDG_STATE_HOME" if self.data_dir == self.folder else "--data-dir",
                 )
+
+    def _check_data(self) -> None:
+        """Refuse to found the cluster again, as on a disk that is not mounted."""
+        directories = self.log_directories()
+        if any(broker.pid for broker in self.brokers) and not any(map(cluster_id_in, directories)):
+            raise PabalError(
+                f"cluster {self.name} has run before, but {directories[0]} has none of its data: "
+                "mount the disk or put the folder back; to start with an empty cluster, first run "
+                f"pabal cluster down {self.name} --delete"
+            )
 
     def _limits(self) -> Limits:
         from pabal.cluster.defaults import keeping_properties
@@ -457,11 +485,26 @@ class BackgroundCluster:
             )
         return ending
 
-    def delete(self) -> None:
-        """Delete the cluster's files, data included."""
-        for broker in self.brokers:
-            shutil.rmtree(broker.directory, ignore_errors=True)
-        shutil.rmtree(self.folder, ignore_errors=True)
+    def delete(self) -> list[Path]:
+        """Delete the cluster's data and files. Return the folders that another cluster keeps."""
+        others = [self.load(name) for name in clusters() if name != self.name]
+        shared = {one.resolve() for other in others for one in other.log_directories()}
+        made = {Path(broker.directory) for broker in self.brokers}
+        own, kept = [], []
+        for one in sorted({*made, *self.log_directories(), *self.data_dir.glob("broker-*/")}):
+            found = cluster_id_in(one) if one.is_dir() else None
+            if one.resolve() in shared or found not in (None, self.cluster_id):
+                kept.append(one)
+            elif found or one in made:
+                own.append(one)
+        delete_log_directories(own)
+        if not kept:
+            remove(self.data_dir / name for name in _FILES_OF_DATA)
+        remove([path for pattern in _FILES for path in self.folder.glob(pattern)])
+        self.forget()
+        with contextlib.suppress(OSError):  # Something else keeps its state there.
+            self.folder.rmdir()
+        return kept
 
     def forget(self) -> None:
         """Forget the cluster, but keep what its brokers wrote."""
@@ -471,6 +514,22 @@ class BackgroundCluster:
         """Write ``cluster.json``."""
         make_state_directory(self.name)
         write_private(self.folder / _FILE, json.dumps(asdict(self), indent=2) + "\n")
+
+
+def with_absolute_paths(config: Mapping[str, str]) -> dict[str, str]:
+    """Broker properties whose folders a later command finds from any working directory.
+
+    Examples
+    --------
+    >>> with_absolute_paths({"log.dirs": "/a, /b"})
+    {'log.dirs': '/a,/b'}
+    """
+    return {
+        name: ",".join(map(os.path.abspath, list_items(value)))
+        if name in _DIRECTORY_SETTINGS
+        else value
+        for name, value in config.items()
+    }
 
 
 @contextlib.contextmanager

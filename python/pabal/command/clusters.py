@@ -6,6 +6,7 @@ Its subcommands for any cluster, which take an address instead of a name, have m
 from __future__ import annotations
 
 import shlex
+import sys
 from argparse import Namespace
 from contextlib import closing
 from typing import Any
@@ -13,7 +14,13 @@ from typing import Any
 from pabal._base.like_kafka import RELEASE_SETTING
 from pabal._base.properties import broker_properties
 from pabal._base.real_time import attempts, monotonic
-from pabal.command.background import BackgroundBroker, BackgroundCluster, clusters, locked
+from pabal.command.background import (
+    BackgroundBroker,
+    BackgroundCluster,
+    clusters,
+    locked,
+    with_absolute_paths,
+)
 from pabal.command.background_registry import BackgroundRegistry
 from pabal.command.brokers import add_broker_commands
 from pabal.command.check import add_check_command
@@ -129,7 +136,7 @@ def _add_name(parser: CommandParser) -> None:
 
 
 def _up(options: Namespace) -> int:
-    config = broker_properties(settings_in(options.config))
+    config = with_absolute_paths(broker_properties(settings_in(options.config)))
     with locked():
         is_new = options.name not in clusters()
         if is_new:
@@ -296,12 +303,14 @@ def _down(options: Namespace) -> int:
     with locked():
         cluster = BackgroundCluster.load(options.name)
         stopped = cluster.stop(options.timeout)
-        if options.delete:
-            cluster.delete()
+        kept = cluster.delete() if options.delete else []
+    for folder in kept:
+        print(f"{folder} stays, because another cluster has its data there", file=sys.stderr)
     if options.json:
         return print_json({"name": options.name, "ended": [broker.id for broker in stopped]})
     state = "is down" if stopped else "was down"
-    print(f"{options.name} {state}{', its data are deleted' if options.delete else ''}")
+    outcome = ", and forgotten" if kept else ", its data are deleted" if options.delete else ""
+    print(f"{options.name} {state}{outcome}")
     return 0
 
 
