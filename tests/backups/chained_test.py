@@ -8,6 +8,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 import pabal
 from backups.contents import PATIENCE, values
 from pabal._requests.transactions import STATE_TOPIC
+from pabal.backups import BackupError
 from pabal.backups.source import Source
 
 SALES = pabal.TopicPartition("sales", 0)
@@ -96,6 +97,6 @@ def test_a_cut_stands_if_the_second_has_not_read_the_first(shop, empty, folder, 
 
 def test_the_group_is_named_if_each_cut_has_only_the_second(shop, folder, monkeypatch):
     Chain(shop).run_within_cuts(monkeypatch, 100)
-    with pytest.warns(RuntimeWarning, match="group billing has read a transaction in sales-0"):
+    with pytest.raises(BackupError, match="group billing has read a transaction in sales-0"):
         pabal.backup(shop, folder, groups=[])
     assert pabal.backup(shop, folder, topics="sales", groups=[]).problems == ()

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from backups.contents import values
 from pabal.command.cli import main
 
@@ -25,6 +27,9 @@ def test_a_deleted_topic_returns_from_an_earlier_backup(shop, folder, capsys, mo
     assert "1 topic" in run("restore PATH --topics orders --number 1", 3)
     assert values(shop, "orders") == [b"tea", b"rice", b"soup"]
     assert "say which backups stay" in run("backup prune PATH", 1)
+    with pytest.raises(SystemExit):
+        run("backup prune PATH --older-than 3 --force")
+    assert "with its unit" in capsys.readouterr().err
     assert "any topic of backup 1 (orders)" in run("backup prune PATH --keep 1", 1)
     assert run("backup prune PATH --keep 1 --force") == "deleted 1 backup, up to number 1\n"
     assert run("backup verify PATH") == "1 backup is intact\n"

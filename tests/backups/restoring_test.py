@@ -296,8 +296,11 @@ def test_a_user_with_few_rights_hears_what_is_missing(folder):
         servers = login.pop("bootstrap_servers")
         till.begin_transaction()
         till.send("orders", b"open").result()
-        with pytest.warns(RuntimeWarning, match="may be cut, in orders-0 .* grant Read"):
-            assert "ACLs are not saved" in str(pabal.backup(servers, folder, **login))
+        with pytest.raises(
+            pabal.backups.BackupError, match=r"may be cut, in orders-0 .* grant Read"
+        ):
+            pabal.backup(servers, folder, **login)
+        assert "ACLs are not saved" in str(pabal.Backups(folder).list()[0])
         till.abort_transaction()
         cluster.delete_topic("orders")
         cluster.allow("ann", "describe", "describe_configs", cluster=True)

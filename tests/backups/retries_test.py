@@ -153,12 +153,11 @@ def test_a_damaged_partition_keeps_its_previous_copy(shop, empty, folder, full):
         shop.topic(name).write([b"new"])
     commit(shop, "sender", 3, "mails")
     shop.broker(0).damage("mails", offset=1)
-    for run in (
-        lambda: pabal.backup(shop, folder, full=full),
-        lambda: pabal.restore(folder, empty),
-    ):
-        with pytest.warns(RuntimeWarning, match="mails-0 cannot be read, .* those of backup 1"):
-            run()
+    problem = "mails-0 cannot be read, .* those of backup 1"
+    with pytest.raises(BackupError, match=problem):
+        pabal.backup(shop, folder, full=full)
+    with pytest.warns(RuntimeWarning, match=problem):
+        pabal.restore(folder, empty)
     assert (values(empty, "mails"), committed(empty, "sender", "mails")) == ([b"saved"], 1)
     assert records(empty, "orders") == records(shop, "orders")
 
@@ -173,6 +172,8 @@ def test_groups_without_a_coordinator_keep_their_previous_offsets(empty, folder)
         for group in "abc":
             commit(cluster, group, 2)
         cluster.broker(2).stop()
+        with pytest.raises(BackupError, match=r"__consumer_offsets-\d cannot be read"):
+            pabal.backup(cluster, folder, timeout=3)
         with pytest.warns(RuntimeWarning, match=r"__consumer_offsets-\d cannot be read"):
-            pabal.backup(cluster, folder, timeout=3), pabal.restore(folder, empty)
+            pabal.restore(folder, empty)
     assert sorted(committed(empty, group, "orders") for group in "abc") == [1, 2, 2]

@@ -36,8 +36,8 @@ def test_a_time_ends_a_log_within_a_compressed_batch(shop, empty, folder, hours)
     pabal.backup(shop, folder)
     report = pabal.restore(folder, empty, until=first + timedelta(hours=hours))
     assert values(empty, "clicks") == values(shop, "clicks")[:hours]
-    assert committed(empty, "billing", "clicks") == hours
-    assert "may have read only later: billing" in str(report)
+    assert committed(empty, "billing", "clicks") == 0
+    assert "from the first record, and may repeat work: billing" in str(report)
 
 
 def test_groups_and_deleted_topics_come_from_the_backup_before(shop, empty, folder):

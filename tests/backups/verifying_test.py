@@ -55,7 +55,7 @@ def test_a_damaged_manifest_blocks_no_other_backup(shop, manifest, folder):
     assert pabal.backup(shop, folder).notes == ("the manifest of backup 1 is damaged",)
     with pytest.warns(RuntimeWarning, match="is damaged: it is not JSON"):
         assert [report.number for report in pabal.Backups(folder).list()] == [2]
-    assert pabal.Backups(folder).prune(older_than=0) == [1]
+    assert pabal.Backups(folder).prune(older_than="0s") == [1]
 
 
 def test_a_missing_manifest_is_named(shop, folder):

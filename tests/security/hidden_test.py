@@ -5,6 +5,7 @@ import pytest
 import pabal
 from console.viewer import Viewer
 from pabal import explore
+from pabal.backups import BackupError
 from pabal.command.cli import main
 
 
@@ -48,9 +49,34 @@ def test_the_console(limited):
 
 @pytest.mark.filterwarnings("ignore::RuntimeWarning")
 def test_a_backup(limited, tmp_path):
-    report = pabal.backup(limited, tmp_path)
+    report = pabal.backup(limited, tmp_path, topics="orders")
     assert (report.topics, report.groups) == (("orders",), ())
     assert "only the topics and groups that this user may see are saved" in report.notes
+
+
+@pytest.mark.parametrize(
+    ("user", "unseen"), [("reader", "all topics.*all groups"), ("monitor", "see salaries")]
+)
+def test_a_backup_of_everything_fails(owner, tmp_path, user, unseen):
+    with pabal.Cluster.connect(**owner.client_settings(user)) as cluster:
+        with pytest.raises(BackupError, match=unseen):
+            pabal.backup(cluster, tmp_path)
+    login = ["-b", owner.bootstrap_servers, "--command-config", str(owner.client_properties(user))]
+    assert main(["backup", str(tmp_path), *login]) == 3
+
+
+@pytest.mark.parametrize("may_describe_cluster", [False, True])
+def test_a_backup_by_a_user_who_sees_everything(tmp_path, may_describe_cluster):
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["saver"])) as cluster:
+        cluster.create_topic("orders").write(["tea"])
+        cluster.group("billing").reset("orders", to="earliest")
+        cluster.allow("saver", "read", "describe_configs", topic="*")
+        cluster.allow("saver", "describe", "describe_configs", group="*")
+        if may_describe_cluster:
+            cluster.allow("saver", "describe", cluster=True)
+        with pabal.Cluster.connect(**cluster.client_settings("saver")) as saver:
+            assert pabal.backup(saver, tmp_path / "new").groups == ("billing",)
+    assert (tmp_path / "new").stat().st_mode & 0o777 == 0o700
 
 
 @pytest.mark.filterwarnings("ignore::RuntimeWarning")

@@ -15,6 +15,7 @@ from pabal.backups.collection import Backups, Location, repository_at
 from pabal.backups.reports import BackupError, Report, warn_of
 from pabal.backups.restoring import restore_into, time_limit
 from pabal.backups.selection import Patterns, Selection
+from pabal.display import printable
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -62,7 +63,8 @@ def backup(
     Raises
     ------
     BackupError
-        If the path has the backups of another cluster, or cannot be written.
+        If the path has the backups of another cluster, or cannot be written. Without ``topics``,
+        also if the backup is stored but its report has a problem.
 
     Examples
     --------
@@ -83,7 +85,11 @@ def backup(
     full, force = flag(full, "full"), flag(force, "force")
     with closing(Client.configured(cluster, config)) as client:
         client.timeout = patience
-        return warn_of(save(client, repository, selection, since=start, full=full, force=force))
+        report = save(client, repository, selection, since=start, full=full, force=force)
+    if report.problems and selection.has_all_topics:
+        problems = printable("; ".join(report.problems))
+        raise BackupError(f"backup {report.number} is stored, but is incomplete: {problems}")
+    return warn_of(report)
 
 
 def restore(

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import builtins
 import os
+from datetime import timedelta
 from itertools import takewhile
 from pathlib import Path
 
 from pabal._base.arguments import flag, whole
-from pabal._base.duration import Duration, seconds
+from pabal._base.duration import seconds
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._base.stores import LocalStore, S3Store, check_location
@@ -118,7 +119,7 @@ class Backups:
         self,
         *,
         keep: int | None = None,
-        older_than: Duration | None = None,
+        older_than: str | timedelta | None = None,
         dry_run: bool = False,
         force: bool = False,
     ) -> builtins.list[int]:
@@ -130,7 +131,7 @@ class Backups:
         ----------
         keep : int, optional
             How many of the latest backups stay.
-        older_than : str, timedelta or float, optional
+        older_than : str or timedelta, optional
             Younger backups stay, such as those of the last ``"30d"``.
         dry_run : bool
             Delete nothing.
@@ -145,6 +146,8 @@ class Backups:
         """
         if keep is None and older_than is None:
             raise ValueError("say which backups stay: keep a number, or prune older than an age")
+        if isinstance(older_than, int | float):
+            raise TypeError(f'older_than needs a unit, as in "{older_than}d"')
         repository = repository_at(self)
         numbers = repository.existing()
         deleted = numbers[: -1 if keep is None else -whole(keep, "keep", 1)]

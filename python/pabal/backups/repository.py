@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 
 from pabal import _core
 from pabal._base.arguments import whole
+from pabal._base.private import make_private_folder
 from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
 from pabal._base.stores import LocalStore, Store, StoreBusyError
 from pabal.backups.manifest import Chunk, Manifest, NewerFormatError, decoded, encoded
@@ -143,7 +144,7 @@ class Repository:
         if max(self.numbers(), default=0) >= manifest.number:
             return False
         if self._is_folder:  # Most projects ignore *.log, and would lose a fixture's records.
-            self._request(lambda store: store.create(".gitignore", _GITIGNORE))
+            self._create(".gitignore", _GITIGNORE)
         if not self._create(name, encoded(manifest)):
             return False
         # While this process was suspended, the number may have been taken, and pruned again.
@@ -167,6 +168,8 @@ class Repository:
 
     def _create(self, name: str, *pieces: bytes) -> bool:
         def create(store: Store) -> bool:  # A request that is repeated finds its own object.
+            if isinstance(store, LocalStore):
+                make_private_folder(store.root)
             return store.create(name, *pieces) or store.read(name) == b"".join(pieces)
 
         return self._request(create, sum(map(len, pieces)), "write")

@@ -89,11 +89,8 @@ def rewind(
             del logs[len(old.partitions) :]
             notes.append(f"topic {name} lacks its added partitions, which had no records yet")
     if inexact := _rewind_groups(manifest, earlier):
-        effect = (
-            f"go on from backup {earlier.number}, and may repeat work"
-            if earlier
-            else "count records as read that they may have read only later"
-        )
+        place = f"backup {earlier.number}" if earlier else "the first record"
+        effect = f"go on from {place}, and may repeat work"
         # Transactions promise that offsets match results.
         (problems if by_producer else notes).append(
             f"the offsets at this time are unknown, so these groups {effect}: {names_of(inexact)}"
@@ -175,13 +172,11 @@ def _split_at(own: list[_Commit], time: int) -> Iterator[_Commit]:
 
 def _rewind_groups(manifest: Manifest, earlier: Manifest | None) -> list[str]:
     """Give the groups offsets that they had at the time or before, and return the inexact ones."""
-    if earlier is None:
-        return [name for name, group in manifest.groups.items() if group.positions]
-    logs, inexact = dict(manifest.logs()), []
-    for name, group in (earlier.groups | manifest.groups).items():
+    logs, known, inexact = dict(manifest.logs()), earlier.groups if earlier else {}, []
+    for name, group in (known | manifest.groups).items():
         read = {position.topic_partition for position in group.positions} & logs.keys()
         positions = {at: Position(*at, logs[at].start, -1, "", []) for at in read}
-        for position in earlier.groups[name].positions if name in earlier.groups else ():
+        for position in known[name].positions if name in known else ():
             positions[position.topic_partition] = position
         manifest.groups[name] = group._replace(positions=sorted(positions.values()))
         if manifest.groups[name] != group:

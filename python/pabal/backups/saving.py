@@ -18,6 +18,7 @@ from pabal._requests.results import time_of
 from pabal.backups.cut import Cut, take_cut
 from pabal.backups.fallback import fill_in
 from pabal.backups.groups import Progress
+from pabal.backups.hidden import unseen
 from pabal.backups.lineage import check_successor, cluster_id_of, origin_of
 from pabal.backups.log_copies import LogCopies, LogCopy
 from pabal.backups.manifest import Manifest, Remarks, SavedGroup, SavedLog, SavedQuota, SavedTopic
@@ -250,6 +251,8 @@ def _add_access(manifest: Manifest, source: Source) -> None:
         manifest.quotas.append(SavedQuota(quota.entity, quota.limits))
     if security.may_hide(source.client):
         manifest.remarks.notes.append("only the topics and groups that this user may see are saved")
+        if source.selection.has_all_topics:
+            manifest.remarks.problems.extend(unseen(source))
     tokens = read("delegation tokens", security.describe_tokens)
     changed = _readable(manifest, "the settings of brokers", _broker_settings, source)
     for what, names in (

@@ -22,6 +22,7 @@ class Selection:
         self._exclude = _alternatives(exclude, "exclude") or []
         self._groups = _alternatives(groups, "groups")
         self.has_all_topics = topics is None
+        self.has_all_groups = groups is None
         self.excludes = bool(exclude)
 
     def names_topic(self, name: str) -> bool:

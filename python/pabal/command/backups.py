@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from argparse import Namespace
+from argparse import ArgumentTypeError, Namespace
 from dataclasses import asdict
 from typing import Any
 
+from pabal._base.duration import duration_in
 from pabal._base.plurals import counted
 from pabal.backups import Backups, Report
 from pabal.backups.collection import repository_at
@@ -13,7 +14,7 @@ from pabal.backups.restoring import time_limit
 from pabal.backups.saving import save
 from pabal.backups.selection import Selection
 from pabal.command.connection import connected, user_errors
-from pabal.command.parser import CommandParser, count, many_seconds
+from pabal.command.parser import CommandParser, count
 from pabal.command.terminal import print_json, print_table, size_text
 
 __all__ = ["add_location", "add_options", "add_selection", "backups_of", "print_report"]
@@ -55,14 +56,20 @@ def add_options(parser: CommandParser) -> None:
     prune.add_argument("--keep", type=count, metavar="N", help="keep the latest N backups")
     prune.add_argument(
         "--older-than",
-        type=many_seconds,
-        metavar="DURATION",
+        type=_age,
+        metavar="AGE",
         help="delete only backups that are older than this, e.g. 30d",
     )
     prune.add_argument("--dry-run", action="store_true", help="only say what would be deleted")
     prune.add_argument(
         "--force", action="store_true", help="delete backups even if they may be the last good copy"
     )
+
+
+def _age(text: str) -> str:
+    if duration_in(text) is None:
+        raise ArgumentTypeError(f"expected an age with its unit, such as 30d or 12h, not {text!r}")
+    return text
 
 
 def add_location(command: CommandParser) -> None:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from pabal import _requests
 from pabal._base.durability import sync_file, sync_folder
 from pabal._base.plurals import counted
+from pabal._base.private import make_private_folder
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
@@ -90,7 +91,7 @@ def refuse_loss(lost: LostRecords, cause: str) -> None:
 
 
 def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, Path]:
-    folder.mkdir(parents=True, exist_ok=True)
+    make_private_folder(folder)
     draft = folder / f".{os.getpid()}.part"
     count, last = 0, first
     try:
