@@ -16,6 +16,10 @@ using metadata::TopicLink;
 using Kind = Finding::Kind;
 namespace setting = metadata::link_setting;
 
+constexpr const char* minimum_setting = "min.insync.replicas";
+// A memo, because older brokers refuse other unknown settings of a link.
+constexpr std::string_view copies_minimum_key = "memo.copies.minimum";
+
 // These decide what a log accepts and how long it holds it, so a copy takes them over even from the
 // source's defaults.
 constexpr std::string_view content_settings[] = {
@@ -185,11 +189,40 @@ ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSet
         }
     }
     if (!refused.empty()) add_note(topic, "settings that are not copied: " + refused, findings);
+    raise_minimum(topic, seen, &settings);
     const SeenTopic& there = source_.topics.at(topic);
     settings[setting::origin] = origin_of(seen);
     settings[setting::source_partitions] = std::to_string(there.partitions.size());
     settings[setting::source_epoch] = std::to_string(highest_epoch(there).value());
     return settings;
+}
+
+void TopicPlanner::raise_minimum(const std::string& topic, const SeenSettings& seen,
+                                 ConfigMap* settings) const {
+    const ConfigMap& of_links = here_.image().config(ResourceType::broker, "");
+    const auto there = seen.find(minimum_setting);
+    if (there == seen.end() ||
+        !of_links.contains(metadata::setting_of_link(name_, copies_minimum_key)))
+        return;
+    const std::int64_t wanted =
+        std::min(metadata::count_in(there->second.value).value_or(1), replica_count(topic));
+    if (wanted > here_.topic_integer(topic, minimum_setting))
+        (*settings)[minimum_setting] = std::to_string(wanted);
+}
+
+// Returns how many replicas the copy has, or will get.
+std::int64_t TopicPlanner::replica_count(const std::string& topic) const {
+    if (const auto copy = here_.image().topic(topic)) {
+        std::size_t fewest = INT16_MAX;
+        for (const auto& each : copy->partitions) fewest = std::min(fewest, each.replicas.size());
+        return static_cast<std::int64_t>(fewest);
+    }
+    std::int64_t broker_count = 0;
+    for (const auto& [id, broker] : here_.image().brokers())
+        broker_count += metadata::is_cordoned(here_.image(), id) ? 0 : 1;
+    const auto original = static_cast<std::int64_t>(source_.topics.at(topic).replica_count);
+    return std::min(std::max(original, here_.broker_integer("default.replication.factor")),
+                    broker_count);
 }
 
 void TopicPlanner::note_differences(const std::string& topic, const SeenSettings& seen,
@@ -213,15 +246,10 @@ void TopicPlanner::create(const std::string& topic, ConfigMap settings, WallTime
     settings[setting::state] = text(LinkState::copying);
     settings[setting::source_id] = there.id.value().text();
     settings[setting::since] = std::to_string(now.milliseconds);
-    std::int64_t broker_count = 0;
-    for (const auto& [id, broker] : here_.image().brokers())
-        broker_count += metadata::is_cordoned(here_.image(), id) ? 0 : 1;
-    const std::int64_t wanted = std::max(static_cast<std::int64_t>(there.replica_count),
-                                         here_.broker_integer("default.replication.factor"));
     auto& created = plan->created.emplace_back();
     created.name = topic;
     created.num_partitions = static_cast<std::int32_t>(there.partitions.size());
-    created.replication_factor = static_cast<std::int16_t>(std::min(wanted, broker_count));
+    created.replication_factor = static_cast<std::int16_t>(replica_count(topic));
     for (const auto& [name, value] : settings) created.configs.push_back({name, value});
     plan->findings[topic] = {Kind::pending, "the copy is not created yet"};
 }

@@ -54,6 +54,10 @@ private:
     std::string origin_of(const SeenSettings& seen) const;
     metadata::ConfigMap settings_of_copy(const std::string& topic, const SeenSettings& seen,
                                          Findings* findings) const;
+    // Raises the minimum of in-sync replicas to the source's, as far as the copy has replicas.
+    void raise_minimum(const std::string& topic, const SeenSettings& seen,
+                       metadata::ConfigMap* settings) const;
+    std::int64_t replica_count(const std::string& topic) const;
     // Notes how a copy differs from its source on purpose.
     void note_differences(const std::string& topic, const SeenSettings& seen,
                           Findings* findings) const;

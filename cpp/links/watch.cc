@@ -149,7 +149,9 @@ io::Task<void> Watch::run() {
 void Watch::schedule_renewal() {
     io::Clock* clock = &broker_->ports->clock;
     const std::int64_t minutes = broker_->config->integer("offsets.retention.minutes");
-    const Duration half_of_retention = Duration::seconds(minutes * 30);
+    // The longest retention would overflow the time of the timer.
+    const Duration half_of_retention =
+        std::min(Duration::seconds(minutes * 30), Duration::seconds(100LL * 365 * 24 * 3600));
     clock->cancel(renewal_timer_);
     renewal_timer_ = clock->at_policy(group_memory_.next_renewal + half_of_retention, [this] {
         is_renewal_overdue_ = true;

@@ -1385,7 +1385,7 @@ class Admin:
         *,
         topics: Patterns = ".*",
         exclude: Patterns = (),
-        groups: Patterns = (),
+        groups: Patterns = ".*",
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
         acls: bool | None = None,
@@ -1401,6 +1401,7 @@ class Admin:
             ``host:port`` of some brokers of the source, as this cluster's brokers reach them.
         topics, groups : str or list of str
             Regular expressions for whole names, also of topics and groups that are created later.
+            By default, all topics are copied, with the groups that have read them.
         exclude : str or list of str
             The same for topics that are not copied although they match ``topics``.
         source_config : mapping, optional

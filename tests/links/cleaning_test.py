@@ -182,6 +182,7 @@ def test_a_key_stays_deleted_if_only_the_new_home_has_compacted(seoul, tokyo, li
 
 @pytest.mark.parametrize("is_expired", [False, True])
 def test_what_only_the_old_source_has_deleted_comes_back_unless_expired(seoul, link, is_expired):
+    configure(seoul, {"retention.ms": "7d"})
     with seoul.producer() as producer:
         producer.send("orders", b"a", partition=0, timestamp=1 if is_expired else None)
     send(seoul, "b")

@@ -277,3 +277,23 @@ def test_names_stay_text_in_a_notebook(seoul, link):
     link.wait_until_in_sync()
     commit(seoul, "<b>", 0)
     assert "group &lt;b&gt;: it is ahead" in link.status(patience=30)._repr_html_()
+
+
+def test_the_minimum_of_replicas_is_raised_up_to_the_replicas_of_the_copy():
+    def minimum(topic):
+        link.wait_until_in_sync()
+        return setting(tokyo, "min.insync.replicas", topic)
+
+    with small_cluster(3) as seoul, small_cluster(2) as tokyo, tokyo.admin() as admin:
+        for name, count in (("payments", 3), ("orders", 1), ("clicks", 1)):
+            seoul.create_topic(name, replication_factor=3, config={"min.insync.replicas": count})
+        link = tokyo.link(seoul)
+        assert (minimum("payments"), minimum("orders")) == ("2", "1")
+        seoul.topic("orders").config["min.insync.replicas"] = 2
+        assert minimum("orders") == "2"
+
+        admin.alter_configs("broker", "", {"pabal.link.source.memo.copies.minimum": None})
+        seoul.topic("clicks").config["min.insync.replicas"] = 2
+        assert minimum("clicks") == "1"
+        link.promote()
+        assert setting(tokyo, "min.insync.replicas", "payments") == "2"

@@ -75,7 +75,7 @@ def test_groups_that_are_not_copied(run, seoul, tokyo):
     seoul.create_topic("other")
     for group, topic in (("billing", "orders"), ("shipping", "orders"), ("audit", "other")):
         commit(seoul, group, 0, topic)
-    link = tokyo.link(seoul, topics="orders")
+    link = tokyo.link(seoul, topics="orders", groups=[])
     assert_left_behind(run, tokyo, link, "the offsets of groups billing, shipping are not copied")
     link.alter(groups="billing,shipping")
     assert_left_behind(run, tokyo, link, "no group matches 'billing,shipping'")

@@ -70,7 +70,7 @@ def go_on(seoul, link, paused=()):
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_positions_move_with_the_results(seoul, tokyo, behind, is_planned):
     go_on(seoul, behind)
-    report = behind.promote() if is_planned else behind.fail_over()
+    report = behind.promote(force=True) if is_planned else behind.fail_over()
     assert about_shop(report.problems) == []
     assert report.programs == (() if is_planned else ("shop",))
     assert committed(tokyo, "shop") == 4
@@ -134,7 +134,7 @@ def test_lost_input_is_not_skipped_after_the_way_back(seoul, tokyo, behind):
     order(tokyo, 5, 6, 7)
     back = behind.reverse(discard=True)
     assert about_shop(back.lost.notes) == []
-    back.promote()
+    back.promote(force=True)
     run(seoul)
     assert payouts(seoul) == [1, 2, 3, 4, 5, 6, 7]
 
@@ -147,7 +147,7 @@ def test_results_that_the_way_back_cuts_are_computed_again(seoul, tokyo, link):
     link.fail_over()
     order(seoul, 5)
     run(seoul)
-    link.reverse(discard=True).promote()
+    link.reverse(discard=True).promote(force=True)
     assert (run(seoul), payouts(seoul)) == (4, [1, 2, 3, 4])
 
 
@@ -197,6 +197,9 @@ def test_the_dry_run_names_what_a_program_would_lack(seoul, tokyo, topics, said)
     for report in (link.promote(dry_run=True), link.fail_over(dry_run=True)):
         (problem,) = about_shop(report.problems)
         assert problem.startswith(said)
+    if "own topics" in said:
+        with pytest.raises(pabal.links.LinkError, match="shop-program"):
+            link.promote()
 
 
 def test_a_program_that_already_runs_on_the_copy_is_not_named(seoul, tokyo, link):

@@ -196,7 +196,7 @@ def test_the_end_of_a_drill_names_a_sink_that_has_run(seoul, tokyo, link, archiv
 
 
 def test_a_sink_without_its_group_stops(seoul, tokyo, archive):
-    lose_two_archived_orders(seoul, tokyo.link(seoul, topics="orders"), archive)
+    lose_two_archived_orders(seoul, tokyo.link(seoul, topics="orders", groups=[]), archive)
     order(tokyo, range(3, 8))
     with tokyo.worker() as worker:
         archive.start(worker)

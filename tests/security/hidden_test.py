@@ -58,9 +58,9 @@ def test_a_backup(limited, tmp_path):
     ("user", "unseen"), [("reader", "all topics.*all groups"), ("monitor", "see salaries")]
 )
 def test_a_backup_of_everything_fails(owner, tmp_path, user, unseen):
-    with pabal.Cluster.connect(**owner.client_settings(user)) as cluster:
-        with pytest.raises(BackupError, match=unseen):
-            pabal.backup(cluster, tmp_path)
+    cluster = pabal.Cluster.connect(**owner.client_settings(user))
+    with cluster, pytest.raises(BackupError, match=unseen):
+        pabal.backup(cluster, tmp_path)
     login = ["-b", owner.bootstrap_servers, "--command-config", str(owner.client_properties(user))]
     assert main(["backup", str(tmp_path), *login]) == 3
 

@@ -417,7 +417,7 @@ class BaseCluster(Connected):
         *,
         topics: Patterns = ".*",
         exclude: Patterns = (),
-        groups: Patterns = (),
+        groups: Patterns = ".*",
         name: str = "source",
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
@@ -438,7 +438,7 @@ class BaseCluster(Connected):
         >>> import pabal
         >>> _ = producer.send("orders", b"tea").result()
         >>> with pabal.Cluster() as tokyo:
-        ...     tokyo.link(cluster, topics="orders.*", groups=".*").wait_until_in_sync()
+        ...     tokyo.link(cluster, topics="orders.*").wait_until_in_sync()
         ...     tokyo.topic("orders").offsets()
         ((0, 1),)
         """

@@ -64,8 +64,8 @@ def add_options(parser: CommandParser) -> None:
         help="a properties file with Kafka's settings for TLS and the login at the source",
     )
     many: dict[str, Any] = {"action": "extend", "nargs": "+"}
-    for option, default in (("--topics", "all"), ("--groups", "none")):
-        text = f"regular expressions that match whole names; default for a new link: {default}"
+    text = "regular expressions that match whole names; default for a new link: all"
+    for option in ("--topics", "--groups"):
         add("create alter", option, metavar="PATTERN", help=text, **many)
     text = "topics that are not copied although they match; '' for none"
     add("create alter", "--exclude", metavar="PATTERN", help=text, **many)
@@ -86,6 +86,7 @@ def add_options(parser: CommandParser) -> None:
     add_flag(
         "promote", "--writers-stopped", "confirm that producers have stopped; needed for Kafka"
     )
+    add_flag("promote", "--force", "go on although topics or offsets are left behind")
     add_flag("promote fail-over reverse", "--dry-run", "only report what would be missing")
     add("resume reverse", "--save-to", metavar="FOLDER", help="save the removed records there")
     add_flag("resume", "--discard", "let --truncate remove what was written since a fail-over")
@@ -175,7 +176,7 @@ def _create(options: Namespace) -> int:
             options.source,
             topics=options.topics or ".*",
             exclude=options.exclude or (),
-            groups=options.groups or (),
+            groups=options.groups or ".*",
             source_config=config,
             throttle=None if options.throttle is _UNSET else options.throttle,
             acls=options.acls,
@@ -255,6 +256,7 @@ def _promote(options: Namespace) -> int:
             writers_stopped=options.writers_stopped,
             source_config=_source_config(options),
             dry_run=options.dry_run,
+            force=options.force,
             timeout=options.timeout,
         )
     return _show_switch(options, report)

@@ -288,5 +288,6 @@ class WayBack:
                 return known
         name = name or f"{self.link[:240]}-back"
         patterns["exclude"] = self._settings.get("exclude")
+        patterns[memos.MINIMUM] = self._settings.get(memos.MINIMUM)
         stack.enter_context(new_link(self.old, name, {**home, **patterns}))
         return name

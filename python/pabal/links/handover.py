@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pabal._base.real_time import monotonic
 from pabal.links import steps
 from pabal.links.access import AccessComparison, copy_acls
 from pabal.links.coverage import Coverage
 from pabal.links.inventory import Inventory, read_access, read_inventory
+from pabal.links.programs import uncopied_state
+from pabal.links.services import check_services
 from pabal.links.session import named
-from pabal.links.switch import Note, Problem, Remark, Switch
+from pabal.links.switch import Note, Problem, Remark, Switch, texts_of
 
-__all__ = ["hand_over"]
+__all__ = ["hand_over", "left_behind"]
 
 _FAIL_OVER_SECONDS = 2.0  # How long a fail-over waits for a source that has just answered.
 
@@ -24,12 +27,32 @@ def hand_over(switch: Switch, began: float) -> list[Remark]:
         patience = here.left if switch.is_planned or switch.is_dry_run else _FAIL_OVER_SECONDS
         is_heard = switch.found.has_heard(link, began)
         inventory = read_inventory(here.admin, link, patience if is_heard else 0, began)
-        chosen = None if switch.is_all else switch.topics
-        coverage = Coverage(here.admin, link, here.link(link), switch.found, inventory, chosen)
+        coverage = _coverage(switch, inventory)
         yield from _of_topics_and_groups(switch, coverage)
         yield from _of_access(switch, coverage)
 
     return steps.attempt([compare_with_the_source], switch)
+
+
+def left_behind(switch: Switch) -> tuple[str, ...]:
+    """Return what a promotion would leave at the source, of topics and offsets."""
+
+    def compare_with_the_source(switch: Switch) -> Iterator[Remark]:
+        inventory = read_inventory(switch.here.admin, switch.link, switch.here.left, monotonic())
+        if not inventory.is_fresh:
+            yield Problem("the source's topics and groups are unknown, because it does not answer")
+        yield from _of_topics_and_groups(switch, _coverage(switch, inventory))
+        yield from uncopied_state(switch, inventory.topics)
+        for one in switch.found.findings.get(switch.link, ()):
+            if one.subject == "group" and one.text.startswith("the link cannot read it"):
+                yield Problem(str(one))
+
+    return texts_of(steps.attempt([compare_with_the_source, check_services], switch), Problem)
+
+
+def _coverage(switch: Switch, inventory: Inventory) -> Coverage:
+    here, link, chosen = switch.here, switch.link, None if switch.is_all else switch.topics
+    return Coverage(here.admin, link, here.link(link), switch.found, inventory, chosen)
 
 
 def _of_topics_and_groups(switch: Switch, coverage: Coverage) -> Iterator[Remark]:

@@ -19,7 +19,7 @@ from pabal._base.notices import warn
 from pabal._base.real_time import monotonic
 from pabal._requests.kafka_nodes import why_mixed
 from pabal.errors import PabalError
-from pabal.links import switching
+from pabal.links import memos, switching
 from pabal.links.access import FOLLOWS_ACLS, copy_acls
 from pabal.links.broker_status import (
     COPY_STATES,
@@ -88,6 +88,7 @@ def create_link(
         settings["exclude"] = excluded
     if throttle is not None:
         settings["bytes.per.second"] = str(whole(throttle, "throttle", 1))
+    settings[memos.MINIMUM] = "true"
     settings |= source_settings(source.link_settings())
     with home.session(timeout) as session, new_link(session, link_name(name), settings) as found:
         if acls is not None:
@@ -388,6 +389,7 @@ class Link(Connected):
         writers_stopped: bool = False,
         source_config: Mapping[str, Any] | None = None,
         dry_run: bool = False,
+        force: bool = False,
         timeout: Duration = _TIMEOUT,
     ) -> FailOver:
         """Move the writes here and lose nothing: seal the source, copy the rest, accept writes.
@@ -403,8 +405,15 @@ class Link(Connected):
             A client's security settings for the source, if this object was not created with them.
         dry_run : bool
             Only check that the source can be sealed or stands still, and report the lag.
+        force : bool
+            Go on although topics or the offsets of groups are left behind.
+
+        Raises
+        ------
+        LinkError
+            If topics or offsets are left behind. Nothing has changed then.
         """
-        dry_run, is_all = flag(dry_run, "dry_run"), topics is None
+        dry_run, force, is_all = flag(dry_run, "dry_run"), flag(force, "force"), topics is None
         stopped = flag(writers_stopped, "writers_stopped")
         with self._session(timeout) as session, ExitStack() as stack:
             names = self._copies(session, topics) if dry_run or not is_all else []
@@ -429,7 +438,13 @@ class Link(Connected):
             if is_all and session.link(self.name).get("paused") == "true":
                 raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
             return switching.promote(
-                session, source, self.name, names, is_all=is_all, writers_stopped=stopped
+                session,
+                source,
+                self.name,
+                names,
+                is_all=is_all,
+                writers_stopped=stopped,
+                force=force,
             )
 
     def verify(

@@ -10,10 +10,11 @@ from hashlib import blake2b
 
 from pabal.links.session import Changes, Session
 
-__all__ = ["ACLS", "PROMOTED", "digest", "recall", "retain", "storing", "update"]
+__all__ = ["ACLS", "MINIMUM", "PROMOTED", "digest", "recall", "retain", "storing", "update"]
 
 ACLS = "memo.copied.acls."  # The ACLs that the link has created, or inherited by a reversal.
 PROMOTED = "memo.promoted."  # The topics that were promoted without a seal at the source.
+MINIMUM = "memo.copies.minimum"  # No set: with it, the brokers copy min.insync.replicas.
 
 _PER_SETTING = 1800  # A setting has at most 32 KiB.
 

@@ -15,8 +15,15 @@ from pabal.links.switch import Note, Problem, Remark, Switch
 from pabal.links.truncation import Cut, read
 from pabal.records import Record
 
-__all__ = ["check_programs", "forget_positions", "move_programs", "programs_of"]
+__all__ = [
+    "check_programs",
+    "forget_positions",
+    "move_programs",
+    "programs_of",
+    "uncopied_state",
+]
 
+_OWN = (SUFFIX, "-changelog", "-repartition")
 _LOOKUP_SECONDS = 2.0
 
 
@@ -65,6 +72,14 @@ def _is_of_program(switch: Switch, topic: str) -> bool:
 def check_programs(switch: Switch) -> Iterator[Remark]:
     """In a dry run, name the programs that cannot move whole."""
     return _each_program(switch) if switch.is_dry_run else iter(())
+
+
+def uncopied_state(switch: Switch, of_source: Collection[str]) -> Iterator[Remark]:
+    """Name the programs whose input moves, but whose own topics have no copies."""
+    uncopied = sorted(one for one in {*of_source} - {*switch.found.topics} if one.endswith(_OWN))
+    for program in programs_of(switch) if uncopied else ():
+        if own := [one for one in uncopied if one.startswith(f"{program}-")]:
+            yield Problem(f"program {program}: its own topics are not copied: {listed(own, ', ')}")
 
 
 def move_programs(switch: Switch) -> Iterator[Remark]:

@@ -20,7 +20,7 @@ from pabal.links.broker_status import (
     survey,
 )
 from pabal.links.coverage import has_moved_here
-from pabal.links.handover import hand_over
+from pabal.links.handover import hand_over, left_behind
 from pabal.links.inventory import read_inventory
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
 from pabal.links.programs import programs_of
@@ -202,9 +202,22 @@ def promote(
     *,
     is_all: bool,
     writers_stopped: bool,
+    force: bool,
 ) -> FailOver:
     """Let the copies accept writes once they have everything, which takes a source at rest."""
     chosen = None if is_all else topics
+
+    def checked(found: Survey, topics: Collection[str]) -> Switch:
+        switch = Switch(
+            session, source, link, topics, found, is_all, is_planned=True, is_dry_run=False
+        )
+        if not force and (left := left_behind(switch)):
+            refusal = (
+                f"link {link} is not promoted without force (--force), since it leaves behind:"
+            )
+            raise LinkError("\n".join([refusal, *left]))
+        return switch
+
     # Most of the lag is copied while the source still accepts writes.
     found = await_sync(session, link, chosen)
     began = monotonic()
@@ -217,6 +230,7 @@ def promote(
             found = check_quiet(session, link, chosen, found)
             topics = found.topics_of(link, COPY_STATES) if is_all else topics
         else:
+            checked(found, chosen or found.topics_of(link, COPY_STATES))  # Before writes stop.
             done: set[str] = set()
             while more := {*(found.topics_of(link, COPY_STATES) if is_all else topics)} - done:
                 seals.enter_context(sealed(source, more, session.cluster_id))
@@ -224,9 +238,7 @@ def promote(
                 done |= more
                 found = await_sync(session, link, chosen)  # It may find further topics.
             topics = sorted(done)
-        switch = Switch(
-            session, source, link, topics, found, is_all, is_planned=True, is_dry_run=False
-        )
+        switch = checked(found, topics)
         remarks = steps.attempt(steps.CHECKS, switch)
         if writers_stopped:
             memos.update(session, link, memos.PROMOTED, add=topics)
