@@ -369,9 +369,7 @@ Status validate_dynamic_config(const ConfigResource& resource, std::string_view 
         PABAL_TRY(MetricSubscription::parse({{std::string(name), std::string(value)}}));
         return {};
     }
-    // pabal 0.3 took any text for this setting. The nodes warn of a value that they cannot use.
-    const bool takes_any = resource.type == ResourceType::broker && name == "log.cleaner.threads";
-    if (!takes_any) PABAL_TRY(validate_config(resource.type, name, value, imitated));
+    PABAL_TRY(validate_config(resource.type, name, value, imitated));
     if (resource.type != ResourceType::broker) return {};
     const auto* kept = find_kept(ConfigScope::broker, name);
     const wire::UpdateMode update =
