@@ -287,6 +287,10 @@ void Connection::expire() {
     }
 }
 
+void Connection::check_login(const metadata::ClusterImage& image) {
+    if (login_ && login_->is_complete() && login_->is_revoked(image)) stop();
+}
+
 bool Connection::should_write() {
     // Unless other producers keep the shard busy, the client should send more requests while the
     // second half of its earlier ones is handled. Requests of other kinds mostly wait.

@@ -87,6 +87,8 @@ public:
 
     // Closes an idle connection; resets it if the peer does not read its response.
     void expire();
+    // Stops the connection if `image` has removed its user.
+    void check_login(const metadata::ClusterImage& image);
 
     const Peer& peer() const { return peer_; }
     // Link time since which the connection is idle. Returns never() while a request is handled or

@@ -82,6 +82,12 @@ Status Login::check_order(Context* context, const RequestContext& request) {
     return Error{ErrorCode::illegal_sasl_state, std::move(reason)};
 }
 
+bool Login::is_revoked(const metadata::ClusterImage& image) const {
+    if (!listener_->disconnects_removed_users || image.offset() <= account_offset_) return false;
+    if (account_) return !image.scram_credential(peer_->principal.name(), *account_);
+    return !token_id_.empty() && !image.delegation_token(token_id_);
+}
+
 std::string Login::objection(const Context& context, const RequestContext& request) const {
     using enum wire::ApiKey;
     const wire::ApiKey api{request.api_key};
@@ -92,10 +98,8 @@ std::string Login::objection(const Context& context, const RequestContext& reque
         // A node that is only a controller applies no image to its shards.
         const auto* image =
             context.applied_image ? context.applied_image.get() : context.image().get();
-        const bool was_removed = account_ && listener_->disconnects_removed_users && image &&
-                                 image->offset() > account_offset_ &&
-                                 !image->scram_credential(peer_->principal.name(), *account_);
-        return was_removed ? peer_->principal.text + " was removed" : "";
+        if (!image || !is_revoked(*image)) return "";
+        return (account_ ? "" : "the token of ") + peer_->principal.text + " was removed";
     }
     if (state_ == State::choosing && (api == api_versions || api == sasl_handshake)) return "";
     if (state_ == State::exchanging && api == sasl_authenticate) return "";
@@ -207,6 +211,7 @@ std::int64_t Login::accept(Context* context, const security::SaslStep& step) {
     expires_ = context->clock.now() + Duration::milliseconds(lifetime_ms);
     peer_->principal = *step.principal;
     account_ = step.account;
+    token_id_ = step.token_id;
     state_ = State::complete;
     mechanism_ = {};
     count_login(context, *peer_, is_repeated_ ? "repeated" : "accepted");

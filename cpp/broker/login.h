@@ -29,6 +29,8 @@ public:
     // Fails the login if `request` arrives in the middle of the exchange. Returns the error with
     // which the request is then answered, as in Kafka.
     Status check_order(Context* context, const RequestContext& request);
+    // Whether `image` has removed the user or the delegation token that was used to log in.
+    bool is_revoked(const metadata::ClusterImage& image) const;
     // Returns why the connection has to be closed instead of handling `request`; empty if not.
     std::string objection(const Context& context, const RequestContext& request) const;
     wire::SaslHandshakeResponse choose(Context* context, const std::string& mechanism, int version);
@@ -54,8 +56,9 @@ private:
     std::string token_refusal_;  // Sent to the client, which should acknowledge it.
     bool is_repeated_ = false;
     Instant expires_ = Instant::never();
-    // The SCRAM credential that was used, and the offset of the metadata that had it.
+    // The SCRAM credential or the token that was used, and the offset of the metadata that had it.
     std::optional<security::ScramMechanism> account_;
+    std::string token_id_;
     Offset account_offset_;
 };
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <set>
 
 #include "base/base64.h"
 #include "metadata/security_records.h"
+#include "security/principal.h"
 
 namespace pabal::controller {
 namespace {
@@ -151,6 +153,22 @@ Outcome<wire::AlterUserScramCredentialsResponse> alter_users(
             set_error(result, planned.error());
     }
     return outcome;
+}
+
+void revoke_tokens(const ClusterImage& image, std::vector<Record>& records) {
+    std::set<std::string> removed;
+    for (const Record& record : records) {
+        const auto* removal = std::get_if<wire::RemoveUserScramCredentialRecord>(&record.content);
+        if (!removal) continue;
+        const bool is_sha256 = ScramMechanism{removal->mechanism} == ScramMechanism::sha256;
+        const auto other = is_sha256 ? ScramMechanism::sha512 : ScramMechanism::sha256;
+        if (!image.scram_credential(removal->name, other))
+            removed.insert(security::Principal::user(removal->name).text);
+    }
+    for (const auto& [id, token] : image.delegation_tokens()) {
+        if (removed.contains(token.owner) || removed.contains(token.requester))
+            records.emplace_back(wire::RemoveDelegationTokenRecord{id});
+    }
 }
 
 Result<Record> parse_scram_user(std::string_view argument) {

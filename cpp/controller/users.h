@@ -15,6 +15,10 @@ namespace pabal::controller {
 Outcome<wire::AlterUserScramCredentialsResponse> alter_users(
     const wire::AlterUserScramCredentialsRequest& request, const metadata::ClusterImage& image);
 
+// For each user whose last credential `records` remove, adds the removal of the delegation tokens
+// that the user owns or has requested.
+void revoke_tokens(const metadata::ClusterImage& image, std::vector<metadata::Record>& records);
+
 // Parses an argument of --add-scram (KIP-900), such as SCRAM-SHA-256=[name=alice,password=secret].
 // Further keys are iterations, salt and saltedpassword. Values may be in double quotes. Takes
 // milliseconds to salt the password. Errors never quote the argument.

@@ -32,6 +32,7 @@ struct SaslStep {
     std::optional<Principal> principal;
     std::optional<WallTime> expires;
     std::optional<ScramMechanism> account;  // Set if a credential of Accounts was used.
+    std::string token_id;                   // Of the delegation token that was used, if any.
     std::string refusal;                    // For the client.
     std::string user;                       // The name that a refused client gave, for the log.
     bool needs_new_keys = false;

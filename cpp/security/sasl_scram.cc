@@ -120,8 +120,11 @@ struct ScramServer {
         } else if (valid && is_token) {
             const auto token = accounts.token(user);
             valid = token && token->expires > now;
-            if (valid)
-                step = {.principal = Principal{token->owner, true}, .expires = token->expires};
+            if (valid) {
+                step = {.principal = Principal{token->owner, true},
+                        .expires = token->expires,
+                        .token_id = user};
+            }
         }
         // Some clients look for Kafka's wording.
         if (!valid)

@@ -299,7 +299,12 @@ io::Task<wire::AlterClientQuotasResponse> Controller::answer(wire::AlterClientQu
 
 io::Task<wire::AlterUserScramCredentialsResponse> Controller::answer(
     wire::AlterUserScramCredentialsRequest request, int, CallContext context) {
-    auto plan = [&](const ClusterImage& image) { return controller::alter_users(request, image); };
+    auto plan = [&](const ClusterImage& image) {
+        auto outcome = controller::alter_users(request, image);
+        if (config_.boolean("pabal.sasl.disconnect.removed.users"))
+            controller::revoke_tokens(image, outcome.records);
+        return outcome;
+    };
     auto response =
         co_await carry_out<wire::AlterUserScramCredentialsResponse>(plan, &context);
     co_return response;
