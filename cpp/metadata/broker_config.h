@@ -154,6 +154,8 @@ public:
     double topic_number(std::string_view topic, std::string_view name) const;
     bool topic_boolean(std::string_view topic, std::string_view name) const;
     std::vector<std::string> topic_list(std::string_view topic, std::string_view name) const;
+    // Whether the topic, the cluster or the file gives the setting a value.
+    bool topic_is_set(std::string_view topic, std::string_view name) const;
 
     // The same for a group setting such as "share.isolation.level".
     std::optional<std::string> group_value(std::string_view group, std::string_view name) const;

@@ -237,6 +237,12 @@ std::optional<std::string> ConfigView::topic_value(std::string_view topic,
     return scaled(*candidates.front().place.value, candidates.front().factor);
 }
 
+bool ConfigView::topic_is_set(std::string_view topic, std::string_view name) const {
+    const auto candidates =
+        own_candidates(config_, image_, image_.config(ResourceType::topic, topic), topic_row(name));
+    return !candidates.empty() && candidates.front().place.source != ConfigSource::default_value;
+}
+
 std::optional<std::string> ConfigView::group_value(std::string_view group,
                                                    std::string_view name) const {
     const ConfigRow* row = wire::find_config(ConfigScope::group, name);

@@ -41,6 +41,8 @@ struct Leadership {
     std::vector<BrokerId> eligible;
     LeaderEpoch unclean_epoch = no_leader_epoch;  // Began with the last unclean election.
     bool has_one_copy = false;                    // And this broker has it.
+    // This broker has the only replica, at the latest when a reassignment is complete.
+    bool ends_alone = false;
 
     bool operator==(const Leadership&) const = default;
 };
@@ -180,6 +182,7 @@ public:
     std::optional<IsrChange> shrink(LogBounds log, Instant now);
     std::optional<IsrChange> recovered();
     bool awaits_controller() const { return pending_.has_value(); }
+    bool asks_to_be_alone() const { return pending_ && pending_->in_sync.size() == 1; }
     bool awaits(const IsrChange& change) const { return pending_ == change; }
     // Handles the controller's response to `change`. Returns true if the high watermark moved.
     // After some errors the change stays pending until a metadata update resolves it.

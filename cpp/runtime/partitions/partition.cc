@@ -353,7 +353,12 @@ std::optional<replication::IsrChange> Partition::next_isr_change() {
     if (auto change = leader_->recovered()) return change;
     const Instant now = storage_->ports->clock.now();
     if (auto change = leader_->expand(now)) return change;
-    return leader_->shrink(bounds(), now);
+    auto change = leader_->shrink(bounds(), now);
+    if (change && syncs_each_record()) {
+        sync_backlog();
+        advance();  // The controller's answer must not commit what is only in memory.
+    }
+    return change;
 }
 
 void Partition::isr_answered(const replication::IsrChange& change,
@@ -413,7 +418,7 @@ void Partition::lead(const replication::Leadership& leadership) {
     if (!log_) return;
     if (led && !leads()) ++reign_;
     wake(led && !leads());
-    if (leads() && committable_end() < log_->log_end_offset()) want_flush();
+    if (leads() || leadership_.ends_alone) sync_backlog();
     if (leads()) want_isr_change();
     context_->condition_changed(*this);
     changed();
@@ -432,7 +437,7 @@ void Partition::set_config(std::shared_ptr<const TopicConfig> config) {
     if (!log_) return;
     log_->set_config(config_->log);
     leader_->set_min_in_sync_replicas(config_->min_in_sync_replicas);
-    if (config_->log.flush_messages == 1 && durable_end_ < log_->log_end_offset()) want_flush();
+    sync_backlog();
     advance();
     count_unflushed();
 }

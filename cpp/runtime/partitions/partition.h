@@ -57,7 +57,7 @@ struct AppendOutcome {
     Offset end_offset{-1};  // After the last record.
     WallTime append_time;   // -1 with create time.
     Offset log_start_offset{-1};
-    // With flush.messages, the records are synced before they are acknowledged.
+    // The records are synced before they are acknowledged.
     bool awaits_flush = false;
     std::uint32_t reign = 0;  // Partition::reign at the append.
     bool shared_its_write = false;
@@ -92,7 +92,7 @@ struct ReplicateOutcome {
     ErrorCode error = ErrorCode::none;
     std::string message;
     bool start_moved = false;   // The log start offset moved. Synced before the next fetch.
-    bool awaits_flush = false;  // With flush.messages=1, synced before the next fetch.
+    bool awaits_flush = false;  // The records are synced before the next fetch.
 };
 
 // The work of handling a batch, apart from its size, expressed in bytes.
@@ -282,8 +282,8 @@ public:
     // Makes sure that no start scans the segments below `end` or replays the journal into them, so
     // that they can be replaced. False if that failed or took too long.
     io::Task<bool> settle_below(Offset end, Instant deadline);
-    // Whether the next fetch may acknowledge the whole log. After a truncation, and with
-    // flush.messages=1, that is false until the log is synced, which this call requests.
+    // Whether the next fetch may acknowledge the whole log. After a truncation, and if
+    // each record is synced, that is false until the log is synced, which this call requests.
     bool may_claim_end();
 
     // --- as the leader of a copy (partition_copy.cc)
@@ -486,7 +486,11 @@ private:
                             std::int32_t least_coordinator_epoch);
 
     // --- what survives a loss of power (partition_durability.cc)
-    // The high watermark may not pass this offset. With flush.messages=1 it is the end of the
+    // True with flush.messages=1, and by default where no other machine has the records.
+    bool syncs_each_record() const;
+    // To be called when that may have become true.
+    void sync_backlog();
+    // The high watermark may not pass this offset. If each record is synced, it is the end of the
     // durable records, so that a loss of power cannot remove records that were read.
     Offset committable_end() const;
     JournalWriter* usable_journal() const;

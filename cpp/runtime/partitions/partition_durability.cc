@@ -1,5 +1,5 @@
 // Which records of a partition survive a loss of power: those that were flushed to its own files,
-// and those in the commit journal of its log directory. With flush.messages=1 other records are
+// and those in the commit journal of its log directory. Where each record is synced, the others are
 // neither readable nor acknowledged, to producers or to the leader.
 
 #include <algorithm>
@@ -14,8 +14,23 @@
 
 namespace pabal::runtime {
 
+// A replica begins to sync before it is alone: while it takes over in a reassignment, and while it
+// asks to drop its last follower. Invariant: acked-never-lost.
+bool Partition::syncs_each_record() const {
+    if (config_->log.flush_messages == 1) return true;
+    if (!config_->syncs_when_alone || SABOTAGED("lone-replica-does-not-sync")) return false;
+    if (leadership_.ends_alone) return true;
+    if (SABOTAGED("last-in-sync-replica-does-not-sync")) return false;
+    return (leadership_.in_sync.size() == 1 && leadership_.in_sync[0] == context_->broker_id) ||
+           (leader_ && leader_->asks_to_be_alone());
+}
+
+void Partition::sync_backlog() {
+    if (committable_end() < log_->log_end_offset()) want_flush();
+}
+
 Offset Partition::committable_end() const {
-    if (config_->log.flush_messages == 1) return std::min(log_->log_end_offset(), durable_end_);
+    if (syncs_each_record()) return std::min(log_->log_end_offset(), durable_end_);
     return log_->log_end_offset();
 }
 
@@ -30,7 +45,7 @@ bool Partition::may_claim_end() {
         if (!flushing_) want_flush();
         return false;
     }
-    if (!log_ || config_->log.flush_messages != 1) return true;
+    if (!log_ || !syncs_each_record()) return true;
     const Offset end = log_->log_end_offset();
     if (durable_end_ >= end) return true;
     if (flush_target_ < end || !journaled_ || reset_pending_) want_flush();
@@ -40,13 +55,13 @@ bool Partition::may_claim_end() {
 // The journal, if new records may be added to it. They may not while the partition's directory is
 // not durable, or while the journal has to forget truncated records.
 JournalWriter* Partition::usable_journal() const {
-    if (config_->log.flush_messages != 1 || !names_synced_ || reset_pending_) return nullptr;
+    if (!syncs_each_record() || !names_synced_ || reset_pending_) return nullptr;
     if (flushes_paused_) return nullptr;
     return journal_ && journal_->usable() ? journal_ : nullptr;
 }
 
 void Partition::make_durable(const std::vector<log::WrittenBatches>& written) {
-    const auto flush_messages = config_->log.flush_messages;
+    const auto flush_messages = syncs_each_record() ? 1 : config_->log.flush_messages;
     if (flush_messages == INT64_MAX) return;
     const Offset end = log_->log_end_offset();
     if (!written.empty() &&

@@ -142,7 +142,7 @@ io::Task<ReplicateOutcome> Partition::replicate(Bytes batches, replication::Lead
         load_bytes_ += batches.size() + batch_overhead_bytes;
         count_unflushed();
         make_durable(written);
-        outcome.awaits_flush = config_->log.flush_messages == 1;
+        outcome.awaits_flush = syncs_each_record();
     }
     const Offset start = std::min(answer.log_start, log_->log_end_offset());
     if (start > log_->log_start_offset()) {

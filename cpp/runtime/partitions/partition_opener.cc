@@ -83,9 +83,11 @@ void PartitionOpener::open_log(PartitionOpening* opening) const {
         if (!log.ok()) return log.error();
         if (!marked) PABAL_TRY(write_partition_metadata(disk, opening->path, id.topic));
         // Records that a crash left unsynced can be read at once, and may have been acknowledged
-        // under another setting. With flush.messages=1 they have to be durable before that.
-        if (opening->config->log.flush_messages == 1 &&
-            (*log)->recovery_point() < (*log)->log_end_offset()) {
+        // under another setting. If each record is synced, they have to be durable before that.
+        const bool syncs_each_record =
+            opening->config->log.flush_messages == 1 ||
+            (opening->config->syncs_when_alone && checkpoint.copies == log::Copies::one);
+        if (syncs_each_record && (*log)->recovery_point() < (*log)->log_end_offset()) {
             PABAL_TRY(
                 sync_partition_names(disk, opening->partition->directory()->path, opening->path));
             const auto flushed = (*log)->flush();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/probe.h"
+#include "controller/partition_change.h"
 #include "controller/similar_topics.h"
 #include "metadata/broker_config.h"
 #include "metadata/cordon.h"
@@ -247,6 +248,8 @@ replication::Leadership Partitions::leadership_in(const metadata::PartitionImage
     leadership.eligible = image.eligible_leader_replicas;
     leadership.unclean_epoch = image.unclean_epoch;
     leadership.has_one_copy = image.is_only_copy(context_.broker_id);
+    leadership.ends_alone =
+        controller::without(image.replicas, image.removing) == std::vector{context_.broker_id};
     return leadership;
 }
 

@@ -61,6 +61,11 @@ TopicConfig make_topic_config(const metadata::ConfigView& view, std::string_view
     log.retention_milliseconds = integer("retention.ms");
     log.flush_messages = integer("flush.messages");
     log.flush_milliseconds = integer("flush.ms");
+    if (!view.topic_is_set(topic, "flush.messages") && !view.topic_is_set(topic, "flush.ms")) {
+        const auto replicas = view.broker_value("pabal.sync.replicas");
+        if (replicas == "all") log.flush_messages = 1;
+        config.syncs_when_alone = replicas == "lone";
+    }
     log.file_delete_delay = Duration::milliseconds(integer("file.delete.delay.ms"));
     log.min_cleanable_dirty_ratio = view.topic_number(topic, "min.cleanable.dirty.ratio");
     log.min_compaction_lag_milliseconds = integer("min.compaction.lag.ms");

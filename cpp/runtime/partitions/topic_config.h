@@ -35,6 +35,7 @@ struct TopicConfig {
     log::LogConfig log;
     record::ValidationRules rules;
     std::int32_t min_in_sync_replicas = 1;
+    bool syncs_when_alone = false;  // A replica without peers acts as with flush.messages=1.
     bool allows_unclean_election = false;
     bool is_tiered = false;  // Then its logs stay closed.
     ThrottledReplicas throttled_leaders;

@@ -687,7 +687,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
         note_unchanged(request.number);
         adapt_wait(has_advanced);
     }
-    // With flush.messages=1, the next fetch may only acknowledge what is durable.
+    // Where each record is synced, the next fetch may only acknowledge what is durable.
     for (const auto& each : flushing) {
         const auto deadline = ports_->clock.now() + answer_timeout_;
         const auto error = co_await each.partition->durable(each.end, deadline);

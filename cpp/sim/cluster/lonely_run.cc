@@ -36,7 +36,9 @@ private:
     void died(Death death) {
         load_.may_write = false;
         power_was_lost_ = power_was_lost_ || death == Death::power_lost;
-        ledger_.each([&](Checker& checker) { checker.broker_died(death); });
+        // A broker that syncs each record has to survive a loss of power like a kill.
+        const Death seen = scenario_.syncs_by_default() ? Death::killed : death;
+        ledger_.each([&](Checker& checker) { checker.broker_died(seen); });
         tell(death == Death::killed ? "the broker is killed" : "the broker loses power");
     }
 

@@ -209,6 +209,17 @@ std::string check_linked(const Scenario& scenario) {
 
 }  // namespace
 
+bool Scenario::syncs_by_default() const {
+    const auto has_flush_setting = [](const std::map<std::string, std::string>& settings) {
+        return std::ranges::any_of(settings, [](const auto& setting) {
+            return setting.first.find("flush.") != std::string::npos ||
+                   (setting.first == "pabal.sync.replicas" && setting.second == "none");
+        });
+    };
+    return !has_flush_setting(broker_config) &&
+           std::ranges::none_of(topics, has_flush_setting, &TopicSpec::config);
+}
+
 bool Scenario::is_linked() const {
     return std::any_of(workloads.begin(), workloads.end(),
                        [](const auto& workload) { return workload.kind == "operate-links"; });

@@ -85,6 +85,8 @@ struct Scenario {
 
     // Returns whether there is a second cluster, which the workload "operate-links" brings along.
     bool is_linked() const;
+    // Returns whether no setting of the brokers or the topics keeps a lone replica from syncing.
+    bool syncs_by_default() const;
     // Returns the hosts of the brokers of cluster 0 or 1, ordered by id.
     std::vector<std::string> hosts(std::int32_t cluster) const;
 };

@@ -41,6 +41,7 @@ public:
         properties.emplace("listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0");
         properties.emplace("controller.listener.names", "CONTROLLER");
         properties.emplace("log.dirs", "/data");
+        properties.emplace("pabal.sync.replicas", "none");
         auto parsed = metadata::BrokerConfig::parse(properties);
         EXPECT_TRUE(parsed.ok()) << parsed.error().message;
         return std::move(parsed).value();

@@ -56,6 +56,59 @@ TEST(Durability, one_sync_covers_all_partitions) {
         EXPECT_EQ(world.values(world.partition("orders", i)), (Values{"first", "second"})) << i;
 }
 
+TEST(Durability, a_lone_replica_syncs_unless_a_flush_setting_says_otherwise) {
+    using Settings = std::map<std::string, std::string>;
+    const auto syncs = [](Settings broker, Settings topic) {
+        broker.emplace("pabal.sync.replicas", "lone");
+        DataWorld world(1, std::move(broker));
+        EXPECT_TRUE(world.start().ok());
+        world.create_topic("orders", 1, std::move(topic));
+        produce_to_all(world, 1, "first");
+        return world.partitions->traffic().durable_acknowledgements == 1;
+    };
+    EXPECT_TRUE(syncs({}, {}));
+    EXPECT_TRUE(syncs({{"pabal.sync.replicas", "all"}}, {}));
+    EXPECT_FALSE(syncs({{"pabal.sync.replicas", "none"}}, {}));
+    EXPECT_FALSE(syncs({}, {{"flush.messages", "9223372036854775807"}}));
+    EXPECT_FALSE(syncs({{"pabal.sync.replicas", "all"}}, {{"flush.ms", "60000"}}));
+    EXPECT_FALSE(syncs({{"log.flush.interval.ms", "60000"}}, {}));
+    EXPECT_FALSE(syncs({{"log.flush.interval.messages", "1000"}}, {}));
+}
+
+// The leader of a partition whose follower on broker 1 is in sync, but never fetches.
+Partition* lead_with_a_silent_follower(DataWorld& world) {
+    wire::TopicRecord topic;
+    topic.name = "orders";
+    topic.topic_id = TopicId(Uuid::random(world.ids));
+    auto partition = DataWorld::partition_record(topic.topic_id, 0);
+    partition.replicas = partition.isr = {BrokerId(0), BrokerId(1)};
+    partition.directories.emplace_back();
+    world.apply({metadata::Record(topic), metadata::Record(partition)});
+    return world.partition("orders");
+}
+
+TEST(Durability, a_leader_that_drops_its_last_follower_syncs_before_it_commits) {
+    DataWorld world(1, {{"pabal.sync.replicas", "lone"}, {"replica.lag.time.max.ms", "-1"}});
+    ASSERT_TRUE(world.start().ok());
+    Partition* partition = lead_with_a_silent_follower(world);
+    const auto appended = partition->append(world.batch({"first"}), RequiredAcks::all, true);
+    EXPECT_FALSE(appended.awaits_flush);
+
+    const auto change = partition->next_isr_change();
+    ASSERT_TRUE(change);
+    replication::IsrAnswer answer{.state = partition->leadership()};
+    answer.state.partition_epoch = PartitionEpoch(1);
+    answer.state.in_sync = {BrokerId(0)};
+    partition->isr_answered(*change, answer);
+    EXPECT_EQ(partition->high_watermark(), Offset(0));
+
+    const auto deadline = world.ports->clock.now() + Duration::seconds(10);
+    EXPECT_EQ(world.run(partition->acknowledged(appended.end_offset, false, appended.reign,
+                                                RequiredAcks::all, deadline)),
+              ErrorCode::none);
+    EXPECT_EQ(partition->log()->recovery_point(), Offset(1));
+}
+
 TEST(Durability, without_a_journal_each_partition_is_flushed) {
     DataWorld world(1, {{"pabal.journal.bytes", "0"}});
     ASSERT_TRUE(world.start().ok());
