@@ -19,6 +19,7 @@ void ClusterDelta::merge(ClusterDelta later) {
             earlier.partitions.merge(change.partitions);
         }
     }
+    removed_topics.merge(later.removed_topics);
     configs.merge(later.configs);
     brokers.merge(later.brokers);
     controllers.merge(later.controllers);

@@ -26,6 +26,8 @@ struct TopicDelta {
 struct ClusterDelta {
     // Omits topics that were created and deleted within the same delta.
     std::map<TopicId, TopicDelta> topics;
+    // All topics whose deletion was seen, also those. One may have been undeleted since.
+    std::set<TopicId> removed_topics;
     std::set<ConfigResource> configs;
     std::set<BrokerId> brokers;  // Brokers that were registered, changed or unregistered.
     std::set<BrokerId> controllers;

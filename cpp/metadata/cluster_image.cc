@@ -156,6 +156,7 @@ struct Replay {
                                  " is deleted, but it does not exist");
         std::shared_ptr<TopicImage> topic = *slot;
         if (delta) {
+            delta->removed_topics.insert(record.topic_id);
             auto found = delta->topics.find(record.topic_id);
             if (found != delta->topics.end() && !found->second.before) {
                 delta->topics.erase(found);

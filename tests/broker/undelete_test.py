@@ -252,18 +252,6 @@ def test_the_files_go_when_their_time_is_up_also_after_a_restart(cluster, admin)
         admin.undelete_topic("orders")
 
 
-def test_the_check_shows_what_a_broker_keeps_that_missed_the_deletion(cluster, admin):
-    absent = cluster.add_broker()
-    admin.create_topic("orders", replicas=[[absent.id]])
-    cluster.topic("orders").write([bytes(50_000)])
-    absent.stop()
-    delete(admin)
-    absent.start()
-    (folder,) = absent.directory.glob("orders-0.*-stray")
-    assert str(folder) in findings(admin)["stray"].text
-    assert admin.describe_log_dirs()[absent.id][0].strays[str(folder)] > 50_000
-
-
 def test_the_right_to_create_a_topic_opens_no_deleted_one():
     security = pabal.Security(users=["alice"], tls=False)
     with pabal.Cluster(config=KEEPING, security=security) as cluster, cluster.admin() as admin:

@@ -173,6 +173,56 @@ std::optional<DeletedReplica> DeletedReplicas::claim(const TopicPartition& id,
     return std::nullopt;
 }
 
+io::Task<void> DeletedReplicas::list_strays() {
+    Storage* storage = context_->storage;
+    io::Disk* disk = &storage->ports->disk;
+    std::vector<std::string> parents;
+    for (const auto& directory : storage->directories.all())
+        if (directory->online()) parents.push_back(directory->path);
+    const std::function<void()> list = [&] {
+        for (const std::string& parent : parents) {
+            const auto entries = disk->list(parent);
+            if (!entries.ok()) continue;
+            for (const io::DirectoryEntry& entry : *entries) {
+                if (!is_stray_directory_name(entry.name) || entry.name.ends_with(kept_suffix))
+                    continue;
+                const std::string path = parent + '/' + entry.name;
+                const auto id = read_partition_metadata(*disk, path);
+                if (id.ok() && *id) strays_.emplace(**id, path);
+            }
+        }
+    };
+    co_await disk->run(list);
+}
+
+// Invariant: unknown-data-is-kept. That the metadata lacks a topic does not prove its deletion.
+io::Task<void> DeletedReplicas::remove_strays(const std::set<TopicId>* topics) {
+    Storage* storage = context_->storage;
+    std::vector<std::string> folders;
+    for (const TopicId& topic : *topics) {
+        if (context_->image->topic(topic)) continue;
+        while (auto stray = strays_.extract(topic)) folders.push_back(std::move(stray.mapped()));
+    }
+    if (folders.empty()) co_return;
+    const Uuid unique = Uuid::random(storage->ports->random);
+    // Under their new names, the next start finishes the removal.
+    const std::function<void()> rename = [&] {
+        for (std::string& folder : folders) {
+            const std::size_t start = folder.rfind('/') + 1;
+            const std::string stem = folder.substr(start, folder.rfind('.') - start);
+            std::string doomed = folder.substr(0, start) + set_aside_name(stem, unique, "delete");
+            if (storage->ports->disk.rename(folder, doomed).ok()) folder = std::move(doomed);
+        }
+    };
+    co_await storage->ports->disk.run(rename);
+    if (storage->background.stopping()) co_return;
+    const Duration delay = Duration::milliseconds(
+        metadata::ConfigView(*config_, *context_->image).broker_integer(deleted_retention));
+    for (const std::string& folder : folders)
+        storage->log->info("a stray folder is a deleted topic's", {{"now", folder}});
+    io::detach(remove_directories(storage, std::move(folders), delay));
+}
+
 io::Task<void> DeletedReplicas::watch() {
     Storage* storage = context_->storage;
     const BackgroundWork::Running task(&storage->background);

@@ -4,7 +4,9 @@
 // used on the first shard. See docs/decisions/0068-brokers-keep-deleted-topics.md.
 #pragma once
 
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -51,6 +53,11 @@ public:
     // Hands over the folder of a partition that has come to this broker, if it is undeleted.
     std::optional<DeletedReplica> claim(const TopicPartition& id,
                                         const metadata::ClusterImage& image);
+    // Notes whose records the stray folders hold. To be called once they have their names.
+    io::Task<void> list_strays();
+    // Removes the stray folders of these topics, such as those whose deletion the broker has
+    // missed, when kept ones would go. They cannot be undeleted.
+    io::Task<void> remove_strays(const std::set<TopicId>* topics);
     const std::vector<DeletedReplica>& all() const { return replicas_; }
 
 private:
@@ -61,6 +68,7 @@ private:
     const PartitionContext* context_;
     const metadata::BrokerConfig* config_;
     std::vector<DeletedReplica> replicas_;
+    std::multimap<TopicId, std::string> strays_;
     bool is_watching_ = false;
 };
 

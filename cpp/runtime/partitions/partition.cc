@@ -464,6 +464,7 @@ JournalWriter* Partition::leave(bool moved_away) {
     moved_away_ = moved_away;
     const auto log = shut();
     storage_->checkpoints.remove(id_);
+    if (journal_ && !moved_away) journal_->renew_soon();
     if (!journaled_) return nullptr;
     // The partition may return to this broker later, with an empty log.
     journal_->forget(id_, directory_name_);

@@ -34,9 +34,10 @@ IoResult<bool> claim_folder(io::Disk& disk, PartitionOpening* opening) {
     PABAL_TRY_ASSIGN(const bool exists, disk.exists(opening->path));
     if (!exists) return false;
     PABAL_TRY_ASSIGN(const auto stored, read_partition_metadata(disk, opening->path));
-    const bool is_foreign = opening->is_new || (stored && !resembles(*stored, id));
+    const bool is_foreign =
+        opening->is_new || !(stored ? resembles(*stored, id) : opening->is_trusted);
     if (!is_foreign) return stored == id;
-    // The directory of an earlier topic with the same name.
+    // The directory is, or may be, that of an earlier topic with the same name.
     const auto slash = opening->path.rfind('/');
     const std::string name =
         set_aside_name(opening->path.substr(slash + 1), opening->unique, "stray");
@@ -131,7 +132,8 @@ void PartitionOpener::finish(PartitionOpening* opening) {
         if (is_undeleted) partition.set_deleted_epoch(checkpoint.leader_epoch);
         partition.opened(std::move(log), checkpoint.high_watermark);
         // Other records will take these offsets.
-        if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end || is_undeleted)
+        if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end || is_undeleted ||
+            !opening->set_aside.empty())
             partition.save_checkpoint();
         return;
     }
@@ -178,6 +180,7 @@ void PartitionOpener::reopen_soon(const PartitionOpening& failed) {
     io::detach(reopen({.partition = failed.partition,
                        .on_disk = failed.on_disk,
                        .is_new = failed.is_new,
+                       .is_trusted = failed.is_trusted,
                        .checkpoint = failed.checkpoint,
                        .unique = failed.unique}));
 }

@@ -30,6 +30,9 @@ struct PartitionOpening {
     std::string path;
     bool on_disk = false;  // The last run left this directory.
     bool is_new = false;   // Whatever the directory holds was left by an earlier partition.
+    // The metadata or the store says that this broker had the partition, so a directory without a
+    // readable topic id is taken for the partition's. Otherwise it is set aside.
+    bool is_trusted = true;
     std::string kept_folder;  // Of a topic that is undeleted.
     log::LogCheckpoint checkpoint;
     Uuid unique;  // Part of the directory's new name, if it belongs to another topic.

@@ -8,6 +8,7 @@
 #include "metadata/restores.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
+#include "runtime/storage/last_run.h"
 
 namespace pabal::runtime {
 namespace {
@@ -125,14 +126,18 @@ io::Task<void> Partition::remove_segments_after(Duration delay) {
     io::Disk* disk = &storage_->ports->disk;
     std::string failure;
     std::function<void()> work = [disk, &due, &failure] {
-        for (const auto& path : due) {
+        std::erase_if(due, [&](const std::string& path) {
             const auto removed = disk->remove(path);
             if (!removed.ok()) failure = removed.error().message;
-        }
+            return removed.ok();
+        });
     };
     co_await disk->run_in(io::DiskQueue::background, work);
     if (!failure.empty())
         storage_->log->warning("cannot remove a deleted segment", {{"why", failure}});
+    if (storage_->background.stopping()) co_return;
+    for (const std::string& path : due) io::detach(repeat_removal(storage_, path));
+    if (journal_) journal_->renew_soon();
 }
 
 }  // namespace pabal::runtime

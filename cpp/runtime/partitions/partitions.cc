@@ -159,6 +159,7 @@ io::Task<void> Partitions::finish_first_delta() {
         return route(id) != nullptr;
     };
     co_await last_run_.set_strays_aside(exists);
+    co_await deleted_replicas_->list_strays();
     deleted_replicas_->keep({});
     const bool imports = last_run_.left_checkpoint_files();
     log_start_files_->list_all_logs(imports);

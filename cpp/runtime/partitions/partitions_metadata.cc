@@ -80,6 +80,7 @@ io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> d
     if (frees_names && !first_delta_) co_await log_start_files_->update();
     co_await siblings_.call_each(&Partitions::open_added, &update);
     if (first_delta_ && !storage_.background.stopping()) co_await finish_first_delta();
+    co_await deleted_replicas_->remove_strays(&update.delta->removed_topics);
 }
 
 void Partitions::place(Update* update) {
@@ -334,7 +335,8 @@ void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placem
     // Invariant: one-shard-per-partition.
     if (placement.shard != siblings_.here() && !SABOTAGED("partition-has-two-shards")) return;
     const auto partition = make_partition(topic, index);
-    partition->lead(leadership_in(*topic->image->partition(index)));
+    const metadata::PartitionImage& image = *topic->image->partition(index);
+    partition->lead(leadership_in(image));
     partition->set_compacted_end(placement.compacted_end);
     if (!partition->directory()->online()) return;
 
@@ -346,6 +348,10 @@ void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placem
     opening.on_disk = placement.on_disk;
     opening.kept_folder = placement.kept_folder;
     opening.checkpoint = placement.checkpoint;
+    const bool is_in_store =
+        placement.checkpoint.recovery_point > Offset(0) && !placement.checkpoint.is_by_name;
+    opening.is_trusted = is_in_store || controller::was_complete(image, context_.broker_id) ||
+                         image.is_only_copy(context_.broker_id);
     opening.is_new = !placement.on_disk && placement.kept_folder.empty();
     opening.unique = Uuid::random(storage_.ports->random);
 }

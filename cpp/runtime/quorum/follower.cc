@@ -268,6 +268,7 @@ io::Task<void> Quorum::load_snapshot(raft::FetchAsk ask, raft::OffsetAndEpoch id
         size = answer->size;
         content.append(piece->text());
     }
+    if (fetched_action_) fetched_action_();
     const metadata::SnapshotId snapshot{id.offset, id.epoch};
     const std::string path = directory_ + "/" + snapshot.file_name();
     const std::string directory = directory_;

@@ -22,6 +22,25 @@ using metadata::ClusterDelta;
 using metadata::ClusterImage;
 using metadata::ImageLoader;
 
+// Returns the topics that were deleted between a node's image and a later snapshot. A topic is also
+// missing if the cluster has lost metadata, so the snapshot must continue the image's history: it
+// shares a random id with it, and no recovery of a lost majority has made the offsets leap.
+std::set<TopicId> removed_between(const ClusterImage& image, const ClusterImage& snapshot) {
+    constexpr std::int64_t least_leap = 500'000'000;
+    const std::int64_t distance = snapshot.offset() - image.offset();
+    if (distance <= 0 || distance >= least_leap) return {};
+    std::set<TopicId> removed;
+    for (const auto& topic : image.topics()) {
+        if (!snapshot.topic(topic->id)) removed.insert(topic->id);
+    }
+    bool shares_an_id = removed.size() < image.topic_count();
+    for (const auto& [id, broker] : image.brokers()) {
+        const auto* listed = snapshot.broker(id);
+        shares_an_id |= listed && listed->incarnation == broker.incarnation;
+    }
+    return shares_an_id ? removed : std::set<TopicId>();
+}
+
 }  // namespace
 
 Status replay_entry(ImageLoader* loader, const MetadataEntry& entry) {
@@ -50,6 +69,8 @@ struct MetadataPublisher::State {
     Offset next{0};
     std::deque<Pending> pending;
     std::optional<ImageStore> store;
+    // What the log had when a snapshot replaced it, if that was before the first image.
+    std::optional<ClusterImage> replaced;
     std::vector<ImageSubscriber> subscribers;
     std::vector<std::function<void()>> publish_actions;
     std::function<void(IoError)> failure_action;
@@ -73,6 +94,10 @@ MetadataPublisher::MetadataPublisher(io::Ports ports, const metadata::BrokerConf
       state_(std::make_unique<State>()) {
     quorum_->on_commit([this](Offset high_watermark) { committed(high_watermark); });
     quorum_->on_snapshot_needed([this] { return replace_snapshot(); });
+    quorum_->on_snapshot_fetched([this] {
+        if (!state_->first_image || state_->replaced) return;
+        if (auto own = head(); own.ok()) state_->replaced = std::move(own->image);
+    });
     quorum_->on_failure([this](IoError error) {
         if (log_) log_->error("metadata log failed", {{"reason", error.message}});
         fail(std::move(error));
@@ -141,7 +166,7 @@ Status MetadataPublisher::open_quorum() {
 IoStatus MetadataPublisher::follow(ImageLoader* loader, Offset* next, Offset end,
                                    ClusterDelta* delta) const {
     auto visit = [&](const MetadataEntry& entry) { return replay_entry(loader, entry); };
-    // `delta` does not matter for the first image, which is published as a whole.
+    // The first image is published as a whole, and takes only the removed topics from `delta`.
     if (state_->first_image && state_->store) {
         if (const ImagePointer stored = state_->store->image_below(end)) {
             *loader = ImageLoader(*stored);
@@ -156,6 +181,8 @@ IoStatus MetadataPublisher::follow(ImageLoader* loader, Offset* next, Offset end
         *next = quorum_->latest_snapshot()->end_offset;
         static_cast<void>(loader->take_delta());
         if (!state_->first_image) *delta = ClusterDelta::between(before, loader->image());
+        delta->removed_topics =
+            removed_between(state_->replaced.value_or(before), loader->image());
     }
     if (*next < end) {
         PABAL_TRY(quorum_->read(*next, end, visit));
@@ -211,7 +238,7 @@ bool MetadataPublisher::take_committed(ClusterDelta* delta, ImagePointer* image)
         if (state.pending.front().last >= state.committed_end) return false;
         while (!state.pending.empty() && state.pending.front().last < state.committed_end) {
             State::Pending& next = state.pending.front();
-            if (!state.first_image) delta->merge(std::move(next.delta));
+            delta->merge(std::move(next.delta));
             state.loader = ImageLoader(std::move(next.image));
             state.next = next.last + 1;
             state.pending.pop_front();
@@ -233,7 +260,12 @@ bool MetadataPublisher::take_committed(ClusterDelta* delta, ImagePointer* image)
     }
     *image = std::make_shared<const ClusterImage>(state.loader.image());
     // The first image is published as a whole.
-    if (state.first_image) *delta = ClusterDelta::all_of(**image);
+    if (state.first_image) {
+        auto removed = std::move(delta->removed_topics);
+        *delta = ClusterDelta::all_of(**image);
+        delta->removed_topics = std::move(removed);
+        state.replaced.reset();
+    }
     return true;
 }
 

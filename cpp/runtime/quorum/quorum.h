@@ -123,6 +123,8 @@ public:
     bool is_healing() const { return healing_; }
     // Called to replace files that cannot be read: `action` takes a snapshot of what is in memory.
     void on_snapshot_needed(std::function<io::Task<void>()> action);
+    // Called before a snapshot of the leader replaces the log.
+    void on_snapshot_fetched(std::function<void()> action) { fetched_action_ = std::move(action); }
     // Why this node's metadata is not whole; empty if it is.
     std::string why_incomplete() const;
     // True if open() found neither log nor snapshot. Then the caller proposes the bootstrap
@@ -330,6 +332,7 @@ private:
     Prng random_;
     std::optional<raft::QuorumState> found_state_;  // As open() found it.
     raft::VoterHistory found_voters_;
+    std::function<void()> fetched_action_;
     Offset found_committed_{0};
     std::unique_ptr<log::PartitionLog> log_;
     bool fresh_ = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 #include "base/log.h"
 #include "base/probe.h"
@@ -18,6 +19,10 @@ namespace {
 constexpr Duration retry_interval = Duration::seconds(1);
 // Flushes that make room may fail, and are then repeated.
 constexpr Duration longest_wait_for_room = Duration::seconds(1);
+constexpr Duration renewal_interval = Duration::seconds(60);
+// How long a renewal waits for the flushes, before it is put off.
+constexpr Duration drain_step = Duration::milliseconds(50);
+constexpr int drain_step_count = 100;
 
 }  // namespace
 
@@ -37,7 +42,7 @@ bool JournalWriter::running() const {
 }
 
 bool JournalWriter::usable() const {
-    if (giving_up_ || !enabled_ || !running()) return false;
+    if (giving_up_ || draining_ || !enabled_ || !running()) return false;
     return retry_at_ == Instant() || storage_->ports->clock.now() >= retry_at_;
 }
 
@@ -91,6 +96,7 @@ bool JournalWriter::add(const Source& source, const std::vector<log::WrittenBatc
 }
 
 void JournalWriter::flushed(const TopicPartition& partition, std::uint64_t mark) {
+    mark -= std::min(mark, earlier_frames_);
     const auto need = needs_.find(partition);
     if (need == needs_.end() || need->second.first >= mark) return;
     if (need->second.last < mark) {
@@ -162,6 +168,8 @@ io::Task<void> JournalWriter::commit_while_needed() {
     // Appends of the same turn share a commit.
     io::Turn turn(storage_->ports->clock);
     co_await turn;
+    // Only this task uses the file, so only it may remove it.
+    if (draining_ && needs_.empty()) co_await give_up_file();
     while (!pending_.empty() && running()) {
         std::uint64_t bytes = 0;
         std::size_t count = next_group(&bytes);
@@ -176,7 +184,10 @@ io::Task<void> JournalWriter::commit_while_needed() {
             count = 0;
         }
         const bool committed = co_await commit(count);
-        if (!committed && running()) co_await give_up_file();
+        if (committed || !running()) continue;
+        REACHED("journal-is-given-up");
+        co_await give_up_file();
+        retry_at_ = storage_->ports->clock.now() + retry_interval;
     }
     drop_pending();
     committing_ = false;
@@ -276,10 +287,9 @@ io::Task<void> JournalWriter::wait_for_room() {
     room_ = nullptr;
 }
 
-// Replaces a journal that cannot be written. The file is needed until all partitions in it are
-// flushed, and is then removed, with everything that was to be forgotten.
+// The file is needed until all partitions in it are flushed, and is then removed, with everything
+// that was to be forgotten.
 io::Task<void> JournalWriter::give_up_file() {
-    REACHED("journal-is-given-up");
     giving_up_ = true;
     while (running()) {
         for (const auto& each : pending_) {
@@ -293,15 +303,39 @@ io::Task<void> JournalWriter::give_up_file() {
             co_await storage_->ports->disk.run(work);
             if (removed.ok()) {
                 journal_.reset();
-                next_frame_ = 1;
+                earlier_frames_ += std::exchange(next_frame_, 1);
                 count_done(enqueued_ - done_);
                 break;
             }
         }
         co_await wait_for_room();
     }
-    retry_at_ = storage_->ports->clock.now() + retry_interval;
     giving_up_ = false;
+}
+
+void JournalWriter::renew_soon() {
+    if (!journal_ || !running()) return;
+    renewal_wanted_ = true;
+    if (!std::exchange(renewing_, true)) io::detach(renew_while_wanted());
+}
+
+// Unlike give_up_file, this does not hold up commits for a log that cannot be flushed.
+io::Task<void> JournalWriter::renew_while_wanted() {
+    const BackgroundWork::Running task(&storage_->background);
+    while (renewal_wanted_ && running()) {
+        draining_ = true;
+        for (int step = 0; step < drain_step_count && journal_ && running(); ++step) {
+            for (const auto& [id, need] : needs_) {
+                if (!need.log->flushing()) need.log->want_flush();
+            }
+            if (needs_.empty()) start();
+            co_await storage_->background.sleep(drain_step);
+        }
+        draining_ = false;
+        renewal_wanted_ = journal_ != nullptr;
+        co_await storage_->background.policy_sleep(renewal_interval);
+    }
+    renewing_ = false;
 }
 
 IoStatus JournalWriter::remove_file() {

@@ -70,7 +70,7 @@ public:
 
     // Taken before a flush is prepared, and given back after it: what was added before the mark is
     // needed no more.
-    std::uint64_t mark() const { return next_frame_; }
+    std::uint64_t mark() const { return earlier_frames_ + next_frame_; }
     void flushed(const TopicPartition& partition, std::uint64_t mark);
 
     // What was added of the partition until now must never be replayed.
@@ -79,6 +79,9 @@ public:
     // Ends when everything that was added or forgotten until now is durable. False if that cannot
     // happen any more.
     io::Task<bool> written();
+    // Records were deleted, of which the file may have a copy. Flushes the logs that need the file
+    // and removes it, at most once a minute.
+    void renew_soon();
     // At a clean shutdown, when all logs are flushed. Blocks.
     IoStatus remove_file();
 
@@ -107,6 +110,7 @@ private:
     io::Task<bool> commit(std::size_t count);
     io::Task<void> wait_for_room();
     io::Task<void> give_up_file();
+    io::Task<void> renew_while_wanted();
     void drop_pending();
     void flush_oldest();
     void count_done(std::uint64_t count);
@@ -120,6 +124,7 @@ private:
     std::deque<Pending> pending_;
     std::uint64_t pending_bytes_ = 0;
     std::uint64_t next_frame_ = 1;
+    std::uint64_t earlier_frames_ = 0;  // Of removed files, whose marks must not count.
     std::map<TopicPartition, Need> needs_;
     TopicPartition releasing_;    // Being flushed to make room.
     std::uint64_t enqueued_ = 0;  // Entries, in all.
@@ -130,6 +135,9 @@ private:
     bool enabled_ = false;
     bool committing_ = false;
     bool giving_up_ = false;
+    bool renewal_wanted_ = false;
+    bool renewing_ = false;  // renew_while_wanted is running.
+    bool draining_ = false;  // Nothing is added, so that no log needs the file any more.
 };
 
 }  // namespace pabal::runtime

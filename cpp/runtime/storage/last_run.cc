@@ -17,6 +17,8 @@
 namespace pabal::runtime {
 namespace {
 
+constexpr Duration removal_retry_interval = Duration::seconds(5);
+
 // The metadata log belongs to the quorum.
 std::optional<NamedPartition> partition_of(std::string_view folder) {
     auto name = parse_partition_directory_name(folder);
@@ -406,7 +408,21 @@ io::Task<void> remove_directories(Storage* storage, std::vector<std::string> pat
                                   {{"directory", path}, {"why", status.error().message}});
         }
         if (storage->background.stopping()) break;
+        if (!status.ok()) io::detach(repeat_removal(storage, path));
     }
+}
+
+io::Task<void> repeat_removal(Storage* storage, std::string path) {
+    const BackgroundWork::Running task(&storage->background);
+    io::Disk* disk = &storage->ports->disk;
+    bool is_removed = false;
+    std::function<void()> work = [&] { is_removed = disk->remove(path).ok(); };
+    while (!is_removed) {
+        const bool slept = co_await storage->background.sleep(removal_retry_interval);
+        if (!slept) co_return;
+        co_await disk->run_in(io::DiskQueue::background, work);
+    }
+    storage->log->info("removed deleted records after an earlier failure", {{"path", path}});
 }
 
 }  // namespace pabal::runtime

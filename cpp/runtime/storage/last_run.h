@@ -89,5 +89,7 @@ private:
 
 // Deletes the directories of deleted partitions after a while. Ends early if the broker stops.
 io::Task<void> remove_directories(Storage* storage, std::vector<std::string> paths, Duration delay);
+// Repeats the failed removal of a file or directory until it succeeds, or the broker stops.
+io::Task<void> repeat_removal(Storage* storage, std::string path);
 
 }  // namespace pabal::runtime

@@ -82,7 +82,9 @@ IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
     const std::string path = directory + std::string(metadata_file);
     PABAL_TRY_ASSIGN(const bool exists, disk.exists(path));
     if (!exists) return std::optional<TopicId>();
-    const auto read = io::read_file(disk, path, 4096);
+    auto read = io::read_file(disk, path, 4096);
+    // Only the id tells the folder from a deleted topic's, and a read error may pass.
+    if (!read.ok()) read = io::read_file(disk, path, 4096);
     if (!read.ok() && io::is_damage(read.error())) return std::optional<TopicId>();
     if (!read.ok()) return read.error();
     const std::string& content = *read;

@@ -33,8 +33,8 @@ def of_leftovers(disks: Disks) -> Iterator[Finding]:
                 "stray",
                 f"Broker {broker} keeps {size_text(sum(strays.values()))} of partitions that the "
                 f"cluster no longer assigns to it, in {named(strays)}.",
-                "The broker never removes these folders. Look into them with pabal dump, and "
-                "remove them if you need none of their records.",
+                "The broker removes such a folder only when it sees that its topic is deleted. "
+                "Look into them with pabal dump, and remove those that you do not need.",
                 "broker",
                 str(broker),
             )

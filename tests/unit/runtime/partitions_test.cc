@@ -355,6 +355,20 @@ TEST(Partitions, files_of_a_deleted_topic_are_removed_after_a_delay) {
     EXPECT_TRUE(world.exists("/data/orders-0"));
 }
 
+TEST(Partitions, a_failed_removal_is_repeated) {
+    DataWorld world(1, {{"pabal.deleted.topics.retention.ms", "0"}});
+    ASSERT_TRUE(world.start().ok());
+    world.delete_topic(world.create_topic("orders"));
+    std::string folder;
+    for (const auto& name : world.names_in("/data"))
+        if (name.ends_with("-delete")) folder = "/data/" + name;
+    world.machine.disk().faults.broken_path = folder;
+    world.scheduler.run_until([] { return false; }, world.scheduler.now() + Duration::seconds(300));
+    world.machine.disk().faults.broken_path.clear();
+    EXPECT_TRUE(world.exists(folder));
+    world.wait([&] { return !world.exists(folder); });
+}
+
 TEST(Partitions, a_deletion_interrupted_by_a_crash_is_completed_at_the_next_start) {
     DataWorld world(1, {{"pabal.deleted.topics.retention.ms", "0"}});
     ASSERT_TRUE(world.start().ok());
