@@ -233,8 +233,10 @@ Result<std::vector<Record>> plan_replacement(
         if (!change.value) return invalid_request("Setting '" + change.name + "' has no value.");
         changes[change.name] = *change.value;
     }
-    for (const auto& [name, value] : image.config(resource.type, resource.name))
-        if (!metadata::is_link_setting(name)) changes.try_emplace(name, std::nullopt);
+    for (const auto& [name, value] : image.config(resource.type, resource.name)) {
+        if (!metadata::is_link_setting(name) && name != metadata::default_replication_factor)
+            changes.try_emplace(name, std::nullopt);
+    }
     PABAL_TRY(check_group(resource, changes, config, image));
     PABAL_TRY(check_topic(resource, changes, config, image));
     return plan(resource, changes, config, image);

@@ -8,6 +8,7 @@
 #include "base/plural.h"
 #include "controller/copies.h"
 #include "controller/placement.h"
+#include "controller/replication_defaults.h"
 #include "controller/similar_topics.h"
 #include "controller/topic_name.h"
 #include "controller/undeletion.h"
@@ -151,10 +152,9 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
                                                         ? view.broker_integer("num.partitions")
                                                         : topic.num_partitions);
         if (count > max_records_per_request) return too_many_records();
-        const int replication_factor =
-            topic.replication_factor == -1
-                ? static_cast<int>(view.broker_integer("default.replication.factor"))
-                : topic.replication_factor;
+        const int replication_factor = topic.replication_factor == -1
+                                           ? default_replica_count(config_, image)
+                                           : topic.replication_factor;
         PABAL_TRY_ASSIGN(placed, place_replicas(image, count, replication_factor, random_));
     }
 

@@ -134,6 +134,10 @@ struct EffectiveConfig {
     std::string documentation;
 };
 
+// Kafka reads this setting only from files. A cluster that pabal founds may store a default for it
+// among the cluster-wide settings, which clients do not see there.
+inline constexpr std::string_view default_replication_factor = "default.replication.factor";
+
 // The effective settings of one broker for one image. Precedence: the topic setting, the dynamic
 // setting of the broker, the dynamic default of all brokers, the properties file, the default.
 // Cheap to create. Both arguments must outlive it.

@@ -60,6 +60,9 @@ void add_broker_candidates(const BrokerConfig& config, const ClusterImage& image
     }
     if (auto found = config.properties().find(name); found != config.properties().end())
         candidates.push_back({{name, found->second, ConfigSource::static_broker}, factor});
+    if (name != default_replication_factor) return;
+    if (auto value = find(image.config(ResourceType::broker, ""), name))
+        candidates.push_back({{name, value, ConfigSource::default_value}, factor});
 }
 
 void add_default(const BrokerConfig& config, const ConfigRow& row, std::int64_t factor,
@@ -323,7 +326,7 @@ std::vector<EffectiveConfig> ConfigView::describe_broker_default() const {
     for (const auto& [name, value] : image_.config(ResourceType::broker, "")) {
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
         const auto* kept = find_kept(ConfigScope::broker, name);
-        if (!row && !kept) continue;
+        if ((!row && !kept) || name == default_replication_factor) continue;
         configs.push_back(effective(named(row ? *row : row_of(*kept), name),
                                     {{{name, value, ConfigSource::dynamic_default_broker}, 1}}));
     }

@@ -12,6 +12,7 @@
 #include "controller/leadership.h"
 #include "controller/quotas.h"
 #include "controller/reassignment.h"
+#include "controller/replication_defaults.h"
 #include "controller/users.h"
 #include "metadata/features.h"
 #include "metadata/record.h"
@@ -416,7 +417,9 @@ io::Task<wire::AssignReplicasToDirsResponse> Controller::answer(
 io::Task<wire::ControllerRegistrationResponse> Controller::answer(
     wire::ControllerRegistrationRequest request, int, CallContext context) {
     auto plan = [&](const ClusterImage& image) {
-        return controller::register_controller(request, image);
+        auto outcome = controller::register_controller(request, image);
+        controller::follow_raised_minimum(image, outcome.records);
+        return outcome;
     };
     auto response =
         co_await carry_out<wire::ControllerRegistrationResponse>(plan, &context);
@@ -445,8 +448,10 @@ io::Task<wire::BrokerRegistrationResponse> Controller::answer(
             probe_soon(id);
     }
     auto plan = [&](const ClusterImage& image) {
-        return controller::register_broker(request, predecessor, options_.cluster_id,
-                                           quorum_->log_end_offset(), config_, image);
+        auto outcome = controller::register_broker(request, predecessor, options_.cluster_id,
+                                                   quorum_->log_end_offset(), config_, image);
+        controller::follow_raised_minimum(image, outcome.records);
+        return outcome;
     };
     auto response = co_await carry_out<wire::BrokerRegistrationResponse>(plan, &context);
     if (response.error_code == ErrorCode::none && active_) {

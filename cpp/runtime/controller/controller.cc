@@ -8,6 +8,7 @@
 #include "controller/brokers.h"
 #include "controller/eligible_leaders.h"
 #include "controller/leadership.h"
+#include "controller/replication_defaults.h"
 #include "metadata/features.h"
 #include "metadata/kafka_release.h"
 #include "metadata/record.h"
@@ -90,6 +91,7 @@ wire::BrokerRegistrationRequest registration_of(const metadata::BrokerConfig& co
         request.features.push_back({std::string(name), range.min, range.max});
     const auto& [own_name, own_range] = metadata::pabal_feature;
     request.features.push_back({std::string(own_name), own_range.min, own_range.max});
+    request.features.push_back({controller::file_minimum, 0, controller::minimum_in(config)});
     request.rack = config.value("broker.rack");
     request.log_dirs = directories;
     return request;
@@ -206,6 +208,7 @@ Status Controller::bootstrap() {
                    feature->feature_level > 0;
         });
     if (keeps_eligible_leaders) controller::agree_on_min_in_sync(config_, state_->head, records);
+    controller::replicate_new_cluster(config_, quorum_->voters().size(), records);
     records.insert(records.end(), options_.first_records.begin(), options_.first_records.end());
     return submit(records);
 }
@@ -223,7 +226,10 @@ Status Controller::register_controller() {
             {endpoint.name, endpoint.host, endpoint.port, endpoint.security_protocol});
     for (const auto& [name, range] : metadata::supported_features())
         record.features.push_back({std::string(name), range.min, range.max});
-    return submit({record});
+    record.features.push_back({controller::file_minimum, 0, controller::minimum_in(config_)});
+    std::vector<Record> records{std::move(record)};
+    controller::follow_raised_minimum(state_->head, records);
+    return submit(records);
 }
 
 Status Controller::register_local_broker(const std::vector<metadata::Endpoint>& endpoints,
@@ -249,6 +255,7 @@ Status Controller::register_local_broker(const std::vector<metadata::Endpoint>& 
     ClusterDelta delta;
     for (const Record& record : outcome.records) PABAL_TRY(registered.replay(record, &delta));
     controller::broker_restarted(registered, config_, self.id, lost_its_end, outcome.records);
+    controller::follow_raised_minimum(state_->head, outcome.records);
     return submit(outcome.records);
 }
 

@@ -133,6 +133,7 @@ public:
     const ImagePointer& image() const { return publisher_->image(); }
     BrokerEpoch broker_epoch() const { return broker_epoch_; }
     const Quorum& quorum() const { return *quorum_; }
+    const metadata::BrokerConfig& config() const { return config_; }
     const std::string& cluster_id() const { return options_.cluster_id; }
 
     // Handles a request in its client's version. Responds once the resulting records are committed

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "controller/replication_defaults.h"
 #include "metadata/features.h"
 #include "wire/controller_registration.h"
 
@@ -57,6 +58,8 @@ io::Task<void> ControllerRegistration::run() {
                     {endpoint.name, endpoint.host, endpoint.port, endpoint.security_protocol});
             for (const auto& [name, range] : metadata::supported_features())
                 request.features.push_back({std::string(name), range.min, range.max});
+            request.features.push_back(
+                {controller::file_minimum, 0, controller::minimum_in(controller_->config())});
             const Instant deadline = clock_->now() + Duration::seconds(10);
             auto response = co_await link_->call<wire::ControllerRegistrationResponse>(
                 std::move(request), deadline);
