@@ -22,6 +22,15 @@ std::vector<BrokerId> brokers_for_new_replicas(const metadata::ClusterImage& ima
     return brokers;
 }
 
+constexpr std::size_t service_replica_count = 3;
+
+bool is_topic_of_service(std::string_view name) {
+    if (name == "_schemas" || name == "_pabal_columns") return true;
+    return name.starts_with("connect-") &&
+           (name.ends_with("-configs") || name.ends_with("-offsets") || name.ends_with("-status") ||
+            name.ends_with("-tasks"));
+}
+
 }  // namespace
 
 std::vector<BrokerId> completed_replicas(const metadata::PartitionImage& partition,
@@ -65,6 +74,7 @@ io::Task<void> InternalReplicas::run() {
     std::vector<Watched> topics;
     for (const runtime::InternalTopic& each : runtime::internal_topics)
         topics.push_back({each.name, std::string(each.settings_prefix) + "replication.factor", {}});
+    for (const auto& [id, broker] : link_->image()->brokers()) known_brokers_.insert(id);
     running_ = true;
     while (!link_->is_stopped()) {
         const Offset seen = link_->image()->offset();
@@ -79,11 +89,28 @@ io::Task<void> InternalReplicas::run() {
             }
             if (done) each.last_candidates = std::move(candidates);
         }
+        co_await grow_topics_of_services();
         const Instant never = Instant::never();
         if (link_->image()->offset() == seen) co_await link_->next_change(never);
     }
     running_ = false;
     ended_.notify_all();
+}
+
+io::Task<void> InternalReplicas::grow_topics_of_services() {
+    const std::vector<BrokerId> candidates = brokers_for_new_replicas(*link_->image());
+    if (std::ranges::includes(known_brokers_, candidates)) co_return;
+    // A broker that has just started takes itself for known, so it cannot be the one that acts.
+    const auto first = std::ranges::find_first_of(candidates, known_brokers_);
+    const bool acts = first != candidates.end() && *first == config_->node_id();
+    const auto topics = link_->image()->topics();
+    for (const auto& topic : topics) {
+        if (!acts || !is_topic_of_service(topic->name) || !link_->image()->topic(topic->name))
+            continue;
+        const bool done = co_await complete(topic->name, service_replica_count, candidates);
+        if (!done) co_return;
+    }
+    known_brokers_.insert(candidates.begin(), candidates.end());
 }
 
 io::Task<bool> InternalReplicas::complete(std::string_view topic, std::size_t wanted_count,

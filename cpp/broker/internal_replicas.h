@@ -1,10 +1,12 @@
 // Completes the replicas of the coordinators' topics. With the default replication factor, such a
 // topic may be created with fewer replicas, so that small clusters work. When more brokers serve,
-// the one with the lowest id adds the missing replicas. Lives on the first shard.
+// the one with the lowest id adds the missing replicas. The topics of registries and workers grow
+// too, but only when a new broker joins. Lives on the first shard.
 // See docs/decisions/0032-internal-topics-grow-with-the-cluster.md.
 #pragma once
 
 #include <cstddef>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -46,6 +48,7 @@ public:
     io::Task<void> ended();
 
 private:
+    io::Task<void> grow_topics_of_services();
     // Returns false if the controller did not answer.
     io::Task<bool> complete(std::string_view topic, std::size_t wanted_count,
                             std::vector<BrokerId> candidates);
@@ -54,6 +57,7 @@ private:
     runtime::ControllerLink* link_;
     const metadata::BrokerConfig* config_;
     const Logger* log_;
+    std::set<BrokerId> known_brokers_;  // Registered at the start, or seen serving since.
     bool running_ = false;
     io::Condition ended_;
 };

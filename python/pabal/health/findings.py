@@ -75,6 +75,7 @@ def findings_of(
     """
     found = [*_of_brokers(layout, groups), *_of_quorum(layout), *of_leaderless(layout, disks)]
     found += _of_partitions(layout, settings, disks)
+    found += _of_single_copies(layout)
     if disks:
         found += of_replicas(layout, disks)
         found += of_leftovers(disks)
@@ -193,6 +194,21 @@ def _of_partitions(
         advice = f"{remedy}."
         text = f"{subject} a replica that is out of sync."
         yield Finding("warning", "under-replicated", text, advice, "topic", name)
+
+
+def _of_single_copies(layout: Layout) -> Iterator[Finding]:
+    single = [
+        TopicPartition(name, one.index)
+        for name, topic in layout.topics.items()
+        for one in topic.partitions
+        if len(one.replicas) == 1
+    ]
+    if single and len(layout.brokers) > 1:
+        subject, name = partitions_text(single)
+        text = f"{subject} only one replica, so one lost disk loses records."
+        factor = min(len(layout.brokers), 3)
+        advice = f"Run pabal balance --topic {name or 'TOPIC'} --replication-factor {factor}."
+        yield Finding("warning", "single-replica", text, advice, "topic", name)
 
 
 def _of_disks(layout: Layout, disks: Disks) -> Iterator[Finding]:

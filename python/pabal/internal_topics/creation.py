@@ -1,21 +1,21 @@
-"""Creates internal topics with enough replicas, and reports existing ones that may lose state.
+"""Creates internal topics with enough replicas, and adds those that existing ones lack.
 
-A topic keeps the replicas that it was created with, so their number must not depend on which
-brokers happen to be up. It gets three, or as many as the controller can place, which also counts
-brokers that are down. In a new cluster, some may not have registered yet. So the caller first waits
-for a coordinator, which the cluster has only once enough of them have (KIP-115).
+Not every user may add replicas later, so their number must not depend on which brokers happen to be
+up. A topic gets three, or as many as the controller can place, which also counts brokers that are
+down. In a new cluster, some may not have registered yet. So the caller first waits for a
+coordinator, which the cluster has only once enough of them have (KIP-115).
 """
 
 from __future__ import annotations
 
 import contextlib
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from pabal import _requests, errors
 from pabal._base.real_time import retry
 from pabal.admin import client_of
-from pabal.descriptions import TopicDescription
+from pabal.descriptions import BrokerNode, TopicDescription
 from pabal.internal_topics.clients import Clients
 
 _REPLICAS = 3
@@ -57,22 +57,48 @@ def describe(clients: Clients, name: str) -> TopicDescription:
     )
 
 
+def grow(clients: Clients, name: str, replicas: int | None = None) -> None:
+    """Add the replicas that a topic lacks, because the cluster was smaller at its creation."""
+    admin, partitions = clients.admin, describe(clients, name).partitions
+    brokers = admin.describe_cluster().brokers
+    wanted = min(replicas or _REPLICAS, len(brokers))
+    targets = {
+        (name, one.index): _completed(one.replicas, wanted, brokers, one.index)
+        for one in partitions
+        if len(one.replicas) < wanted
+    }
+    try:
+        if targets and not admin.list_partition_reassignments(targets):
+            admin.alter_partition_reassignments(targets)
+    except (errors.KafkaError, TimeoutError) as error:
+        _log.warning(
+            "topic %s has fewer than %d replicas, so the loss of a broker may stop or erase it: "
+            "run pabal balance --topic %s --replication-factor %d (%s)",
+            *(name, wanted, name, wanted, error),
+        )
+
+
+def _completed(
+    replicas: Sequence[int], count: int, brokers: Sequence[BrokerNode], index: int
+) -> list[int]:
+    """Prefer other racks. Each partition starts at another broker, which spreads the replicas."""
+    chosen, start = list(replicas), index % len(brokers)
+    while len(chosen) < count:
+        racks = {one.rack for one in brokers if one.id in chosen}
+        others = [one for one in (*brokers[start:], *brokers[:start]) if one.id not in chosen]
+        chosen.append(next((one for one in others if one.rack not in racks), others[0]).id)
+    return chosen
+
+
 def check(
     clients: Clients, name: str, config: Mapping[str, object], replicas: int | None = None
 ) -> dict[str, str]:
-    """Warn if a topic has too few replicas, or another ``cleanup.policy`` than ``config``.
+    """Let a topic `grow`, and warn if it has another ``cleanup.policy`` than ``config``.
 
     If ``config`` has a policy and the user may read the topic's settings, returns its
     ``cleanup.policy`` and ``delete.retention.ms``.
     """
-    fewest = min(len(partition.replicas) for partition in describe(clients, name).partitions)
-    wanted = min(replicas or _REPLICAS, len(clients.admin.describe_cluster().brokers))
-    if fewest < wanted:
-        _log.warning(
-            "topic %s has replication factor %d instead of %d, so the loss of a broker may stop "
-            "or erase it: add replicas by reassigning its partitions",
-            *(name, fewest, wanted),
-        )
+    grow(clients, name, replicas)
     if (policy := config.get("cleanup.policy")) is None:
         return {}
 
