@@ -81,6 +81,7 @@ SettingReview review_stored_setting(ResourceType type, std::string_view name,
     const auto scope = static_cast<wire::ConfigScope>(type);
     const wire::ConfigRow* row = wire::find_config(scope, name);
     if (!row) return review_unsupported(scope, name, value);
+    if (name == default_replication_factor) return {};
     if (scope == wire::ConfigScope::broker && row->update == wire::UpdateMode::read_only) {
         return {Verdict::differs,
                 fmt::format("{} is ignored. pabal reads it only from the properties file.", name)};

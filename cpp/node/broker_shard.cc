@@ -136,6 +136,8 @@ void BrokerShard::apply(const std::shared_ptr<const metadata::ClusterDelta>& del
         !context->applied_image->quotas().empty() && context->takes_shortcuts())
         *context->quotas = broker::ClientQuotas(*config, &ports.clock);
     context->applied_image = image;
+    if (delta->security)
+        connections->for_each([&](broker::Connection& each) { each.check_login(*image); });
     for (const BrokerId id : delta->brokers) {
         const auto address = runtime::address_of(id, *image, *config);
         if (address.ok() && !controller::is_active(*image, id)) peers->hang_up_on_leader(*address);

@@ -200,6 +200,7 @@ struct Node::Parts {
     Uuid incarnation;  // Identifies this run of the broker.
     std::int32_t last_applied_fault = 0;
     bool knows_partitions = false;
+    std::set<TopicId> missed_deletions;  // Until it does.
     std::optional<DryRun> forecast;  // Only in a dry run.
     bool starting = false;
     bool stopping = false;
@@ -820,13 +821,15 @@ bool Node::Parts::is_member(const metadata::ClusterImage& image) const {
 io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterDelta> delta,
                                         runtime::ImagePointer image) {
     if (!knows_partitions) {
+        missed_deletions.insert(delta->removed_topics.begin(), delta->removed_topics.end());
         if (!is_member(*image) && !SABOTAGED("leads-before-it-is-registered")) co_return;
         // The first client must already meet the dynamic settings.
         security.apply(*image);
         co_await security.reload();
         knows_partitions = true;
-        delta =
-            std::make_shared<const metadata::ClusterDelta>(metadata::ClusterDelta::all_of(*image));
+        auto whole = metadata::ClusterDelta::all_of(*image);
+        whole.removed_topics = std::move(missed_deletions);
+        delta = std::make_shared<const metadata::ClusterDelta>(std::move(whole));
     }
     log_unusable_settings(config, *delta, *image, log);
     lost_brokers->apply(*delta, *image);
