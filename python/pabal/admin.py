@@ -1232,7 +1232,8 @@ class Admin:
     ) -> None:
         """Delete a user's SCRAM passwords, for these mechanisms or for all.
 
-        The user's ACLs, quotas, delegation tokens and open connections remain.
+        The user's ACLs and quotas remain. On pabal, unlike on Kafka, the open connections end,
+        and the delegation tokens go with the last password.
 
         Raises
         ------

@@ -29,7 +29,7 @@ def default_properties(
     >>> default_properties(2, like_kafka=True)["group.initial.rebalance.delay.ms"]
     '3000'
     """
-    properties: dict[str, str] = {}
+    properties = {"pabal.new.cluster.replicated": "false"}  # The number of brokers decides below.
     if embedded or brokers >= 2:
         properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
     if isinstance(like_kafka, str):
@@ -54,6 +54,7 @@ def keeping_properties(*, is_temporary: bool, like_kafka: bool | str) -> dict[st
     '-1'
     """
     properties = {"pabal.deleted.topics.retention.ms": "0"} if is_temporary else {}
+    properties["pabal.sync.replicas"] = "none" if is_temporary else "all"  # They share a machine.
     if not like_kafka:
         properties["log.retention.hours"] = "-1"  # A limit in any other unit takes precedence.
         if not is_temporary:

@@ -85,7 +85,6 @@ class Keyring:
             "sasl.enabled.mechanisms": ",".join(MECHANISMS),
             "delegation.token.secret.key": self._token_key.read_text(encoding="ascii"),
             "pabal.sasl.plain.scram.users": "true",
-            "pabal.sasl.disconnect.removed.users": "true",
             "pabal.security.reload.ms": "100",
             # Together they let a test give the brokers any certificate, also an expired one.
             "ssl.allow.dn.changes": "true",

@@ -48,7 +48,7 @@ def check_single_broker(properties: Mapping[str, str]) -> None:
 
 def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
     """Return the properties with all that a server needs besides."""
-    properties = dict(given)
+    properties = {"pabal.new.cluster.replicated": "false", **given}  # As in Kafka's images.
     for name in ("listeners", _ADVERTISED, "log.dirs", "log.dir"):
         if properties.get(name) == "":
             del properties[name]
