@@ -142,7 +142,7 @@ def test_a_recreated_topic_is_read_from_its_start(
     assert "was deleted and created again" in caplog.text
 
 
-def test_topics_that_would_lose_state_are_reported(
+def test_topics_that_would_lose_state_grow_or_are_reported(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     with pabal.Cluster(brokers=3, config=QUICK_BROKERS) as cluster:
@@ -153,9 +153,9 @@ def test_topics_that_would_lose_state_are_reported(
         cluster.registry()
         cluster.worker(offsets_topic="offsets")
         counting_program("shop").start(cluster, state_dir=tmp_path).stop()
+        for name in ("_schemas", "offsets"):
+            cluster.wait_until(lambda name=name: cluster.topic(name).replication_factor == 3)
     assert [text.partition(", so ")[0] for text in caplog.messages if ", so " in text] == [
-        "topic _schemas has replication factor 1 instead of 3",
-        "topic offsets has replication factor 2 instead of 3",
         "topic offsets has cleanup.policy=delete",
         "topic shop-program has cleanup.policy=compact,delete",
     ]
