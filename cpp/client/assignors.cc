@@ -1,8 +1,12 @@
 #include "client/assignors.h"
 
 #include <algorithm>
-#include <optional>
+#include <functional>
+#include <iterator>
+#include <limits>
 #include <set>
+#include <tuple>
+#include <utility>
 
 namespace pabal::client {
 namespace {
@@ -99,57 +103,125 @@ std::map<NamedPartition, std::size_t> kept_partitions(const Members& members,
     return readers;
 }
 
-// Returns the reader with the fewest partitions; the first one if several have as few.
-std::optional<std::size_t> least_loaded(const std::vector<std::size_t>& readers,
-                                        const std::vector<std::size_t>& loads) {
-    std::optional<std::size_t> best;
-    for (const std::size_t reader : readers) {
-        if (!best || loads[reader] < loads[*best]) best = reader;
+// The partitions of the topics that have the same readers. For the balance, they are all alike.
+struct Pool {
+    struct Share {
+        std::size_t owned_count = 0;  // Before this assignment.
+        std::size_t count = 0;
+    };
+    std::vector<NamedPartition> partitions;
+    std::map<std::size_t, Share> shares;  // By member, for each reader.
+};
+
+std::vector<Pool> pools_of(const Members& members, const Counts& counts,
+                           const std::map<NamedPartition, std::size_t>& owners) {
+    std::map<std::vector<std::size_t>, std::vector<NamedPartition>> by_readers;
+    for (const auto& [topic, count] : counts) {
+        std::vector<std::size_t> readers;
+        for (std::size_t index = 0; index < members.size(); ++index) {
+            if (reads(members[index], topic)) readers.push_back(index);
+        }
+        if (readers.empty()) continue;
+        std::ranges::move(partitions_of(topic, count), std::back_inserter(by_readers[readers]));
     }
-    return best;
+    std::vector<Pool> pools;
+    for (auto& [readers, partitions] : by_readers) {
+        Pool& pool = pools.emplace_back();
+        pool.partitions = std::move(partitions);
+        for (const std::size_t reader : readers) pool.shares.try_emplace(reader);
+        for (const NamedPartition& partition : pool.partitions) {
+            const auto owner = owners.find(partition);
+            if (owner != owners.end()) ++pool.shares[owner->second].owned_count;
+        }
+    }
+    return pools;
 }
 
-// Members keep their partitions unless another member that could read them has at least two fewer.
+// Hands out one more partition of a pool, so that the loads stay as equal as they can be, with as
+// few moves as that allows. The member that takes it may pass on a partition of another pool, and
+// so on. This is one step of a minimum-cost flow by successive shortest paths.
+void hand_out(std::size_t first, std::vector<Pool>* pools, std::vector<std::size_t>* loads) {
+    constexpr int unreached = std::numeric_limits<int>::max();
+    struct Path {
+        int moves = unreached;  // Negative if members get partitions that they owned.
+        std::size_t from = 0;   // The pool before a member, or the member before a pool.
+    };
+    std::vector<Path> to_member(loads->size());
+    std::vector<Path> to_pool(pools->size());
+    to_pool[first].moves = 0;
+    for (bool is_shorter = true; std::exchange(is_shorter, false);) {
+        const auto offer = [&](Path* known, Path path) {
+            if (path.moves >= known->moves) return;
+            *known = path;
+            is_shorter = true;
+        };
+        for (std::size_t pool = 0; pool < pools->size(); ++pool) {
+            for (const auto& [member, share] : (*pools)[pool].shares) {
+                if (to_pool[pool].moves != unreached) {
+                    const int saved = share.count < share.owned_count ? 1 : 0;
+                    offer(&to_member[member], {to_pool[pool].moves - saved, pool});
+                }
+                if (to_member[member].moves != unreached && share.count > 0) {
+                    const int added = share.count <= share.owned_count ? 1 : 0;
+                    offer(&to_pool[pool], {to_member[member].moves + added, member});
+                }
+            }
+        }
+    }
+
+    const auto cost = [&](std::size_t member) {
+        const int moves = to_member[member].moves;
+        return std::tuple(moves == unreached, (*loads)[member], moves);
+    };
+    std::size_t member = 0;
+    for (std::size_t other = 1; other < loads->size(); ++other) {
+        if (cost(other) < cost(member)) member = other;
+    }
+    ++(*loads)[member];
+    while (true) {
+        const std::size_t pool = to_member[member].from;
+        ++(*pools)[pool].shares[member].count;
+        if (pool == first) return;
+        member = to_pool[pool].from;
+        --(*pools)[pool].shares[member].count;
+    }
+}
+
+// Chooses the partitions for the shares of a pool. Each topic is spread over the members.
+void fill_shares(Pool pool, const std::map<NamedPartition, std::size_t>& owners,
+                 std::map<NamedPartition, std::size_t>* places) {
+    const auto place = [&](const NamedPartition& partition, std::size_t member) {
+        std::size_t& left = pool.shares[member].count;
+        if (left > 0 && places->try_emplace(partition, member).second) --left;
+    };
+    // By number, so that a member with too many gives up some of each topic.
+    std::vector<NamedPartition> by_number = pool.partitions;
+    std::ranges::stable_sort(by_number, std::greater(), &NamedPartition::partition);
+    for (const NamedPartition& partition : by_number) {
+        const auto owner = owners.find(partition);
+        if (owner != owners.end()) place(partition, owner->second);
+    }
+    auto turn = pool.shares.begin();
+    for (const NamedPartition& partition : pool.partitions) {
+        while (!places->contains(partition)) {
+            place(partition, turn->first);
+            if (++turn == pool.shares.end()) turn = pool.shares.begin();
+        }
+    }
+}
+
+// Makes the loads as equal as the subscriptions allow, and moves as few partitions as that needs.
 Assignments sticky(const Members& members, const Counts& counts) {
-    std::map<std::string, std::vector<std::size_t>> readers;
-    for (const auto& [topic, count] : counts) {
-        for (std::size_t index = 0; index < members.size(); ++index) {
-            if (reads(members[index], topic)) readers[topic].push_back(index);
-        }
-    }
-    std::map<NamedPartition, std::size_t> places = kept_partitions(members, counts);
+    const std::map<NamedPartition, std::size_t> owners = kept_partitions(members, counts);
+    std::vector<Pool> pools = pools_of(members, counts, owners);
     std::vector<std::size_t> loads(members.size(), 0);
-    for (const auto& [partition, member] : places) ++loads[member];
-
-    // Partitions with the fewest possible readers come first.
-    std::vector<NamedPartition> all;
-    for (const auto& [topic, count] : counts) {
-        if (!readers.contains(topic)) continue;
-        for (auto& partition : partitions_of(topic, count)) all.push_back(std::move(partition));
-    }
-    std::stable_sort(all.begin(), all.end(), [&](const auto& one, const auto& other) {
-        return readers[one.topic].size() < readers[other.topic].size();
-    });
-    for (const auto& partition : all) {
-        if (places.contains(partition)) continue;
-        const std::size_t reader = *least_loaded(readers[partition.topic], loads);
-        places.emplace(partition, reader);
-        ++loads[reader];
-    }
-
-    // Each move makes the loads more equal, so the loop ends.
-    for (bool moved = true; moved;) {
-        moved = false;
-        for (const auto& partition : all) {
-            std::size_t& reader = places.at(partition);
-            const std::size_t other = *least_loaded(readers[partition.topic], loads);
-            if (loads[reader] < loads[other] + 2) continue;
-            --loads[reader];
-            ++loads[other];
-            reader = other;
-            moved = true;
+    for (std::size_t pool = 0; pool < pools.size(); ++pool) {
+        for (std::size_t left = pools[pool].partitions.size(); left > 0; --left) {
+            hand_out(pool, &pools, &loads);
         }
     }
+    std::map<NamedPartition, std::size_t> places;
+    for (Pool& pool : pools) fill_shares(std::move(pool), owners, &places);
 
     Assignments assignments;
     for (const auto& [partition, member] : places) {

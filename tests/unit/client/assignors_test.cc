@@ -180,5 +180,99 @@ TEST(Assignors, AssignEachPartitionOnceAndFairly) {
     }
 }
 
+using Owners = std::map<NamedPartition, std::size_t>;  // Indexes of members.
+// The sum of the squared loads, which is least if they are equal; then the partitions that move.
+using Cost = std::pair<std::size_t, std::size_t>;
+
+Cost cost_of(const Owners& before, const Owners& after) {
+    std::map<std::size_t, std::size_t> loads;
+    Cost cost;
+    for (const auto& [partition, owner] : after) {
+        cost.first += 2 * loads[owner]++ + 1;
+        if (before.contains(partition) && before.at(partition) != owner) ++cost.second;
+    }
+    return cost;
+}
+
+// Tries every assignment of the partitions from `next` on.
+Cost least_cost(const Members& members, const Owners& before, Owners* after,
+                Owners::iterator next) {
+    if (next == after->end()) return cost_of(before, *after);
+    Cost least{SIZE_MAX, SIZE_MAX};
+    for (std::size_t index = 0; index < members.size(); ++index) {
+        if (std::ranges::count(members[index].topics, next->first.topic) == 0) continue;
+        next->second = index;
+        least = std::min(least, least_cost(members, before, after, std::next(next)));
+    }
+    return least;
+}
+
+Owners rebalance(Assignor assignor, Members* members, const Counts& counts) {
+    const Assignments assignments = assign(assignor, *members, counts);
+    Owners owners;
+    for (std::size_t index = 0; index < members->size(); ++index) {
+        MemberSubscription& one = (*members)[index];
+        one.owned = assignments.at(one.member_id);
+        for (const auto& partition : one.owned) owners[partition] = index;
+    }
+    return owners;
+}
+
+TEST(Assignors, StickyMovesTheFewestPartitionsThatTheBestBalanceNeeds) {
+    Prng random(7);
+    for (int round = 0; round < 200; ++round) {
+        Members members;
+        const bool are_alike = random.between(0, 2) == 0;
+        for (std::int64_t left = random.between(2, 4); left > 0; --left) {
+            members.push_back(member("m" + std::to_string(left), {}));
+            for (const char* topic : {"t", "u", "v"}) {
+                if (are_alike || random.between(0, 2) > 0) members.back().topics.push_back(topic);
+            }
+        }
+        Counts counts;
+        Owners before;
+        for (const char* topic : {"t", "u", "v"}) {
+            counts[topic] = static_cast<int>(random.between(1, 3));
+            for (int index = 0; index < counts[topic]; ++index) {
+                const auto owner = static_cast<std::size_t>(random.between(0, 3));
+                if (owner >= members.size()) continue;
+                if (std::ranges::count(members[owner].topics, topic) == 0) continue;
+                members[owner].owned.push_back({topic, PartitionIndex(index)});
+                before[members[owner].owned.back()] = owner;
+            }
+        }
+        Members cooperating = members;
+        const Owners after = rebalance(Assignor::sticky, &members, counts);
+        Owners tried = after;
+        const Cost least = least_cost(members, before, &tried, tried.begin());
+        EXPECT_EQ(cost_of(before, after), least) << "round " << round;
+
+        rebalance(Assignor::cooperative_sticky, &cooperating, counts);
+        const Owners second = rebalance(Assignor::cooperative_sticky, &cooperating, counts);
+        EXPECT_EQ(cost_of(before, second), least) << "round " << round;
+    }
+}
+
+TEST(Assignors, StickyMovesPartitionsOnlyToTheMemberThatJoins) {
+    const Counts counts = {{"t", 48}};
+    Members members = {member("m1", {"t"})};
+    Owners before = rebalance(Assignor::sticky, &members, counts);
+    for (std::size_t size = 2; size <= 9; ++size) {
+        members.push_back(member("m" + std::to_string(size), {"t"}));
+        const Owners after = rebalance(Assignor::sticky, &members, counts);
+        EXPECT_EQ(cost_of(before, after).second, 48 / size);
+        before = after;
+    }
+}
+
+TEST(Assignors, StickyTakesPartitionsOfEachTopicFromAMemberWithTooMany) {
+    const Counts counts = {{"t", 2}, {"u", 2}};
+    Members members = {member("a", {"t", "u"})};
+    rebalance(Assignor::sticky, &members, counts);
+    members.push_back(member("b", {"t", "u"}));
+    EXPECT_EQ(texts(assign(Assignor::sticky, members, counts)),
+              (Texts{{"a", "t1 u1"}, {"b", "t0 u0"}}));
+}
+
 }  // namespace
 }  // namespace pabal::client
