@@ -76,8 +76,16 @@ def hint(owner: str, name: str, known: Collection[str]) -> str:
         return f"; did you mean {plain}?"
     others, words = set(known) - {name}, set(name.split("_"))
     longer = [other for other in others if other.startswith(name) or words <= {*other.split("_")}]
-    misspelled = [other for other in others if _differences(name, other) <= _MOST_TYPOS]
+    misspelled = [other for other in others if _is_typo(name, other)]
     return did_you_mean(name, longer) or did_you_mean(name, misspelled)
+
+
+def _is_typo(name: str, other: str) -> bool:
+    """`rate` is another word than `write`, and `deleted` asks where `delete` acts."""
+    if name in (f"{other}d", f"{other}ed"):
+        return False
+    is_alike = name[:1].lower() == other[:1].lower() or sorted(name) == sorted(other)
+    return _differences(name, other) <= (_MOST_TYPOS if is_alike else 1)
 
 
 def _differences(one: str, other: str) -> int:

@@ -19,7 +19,6 @@ SYNONYMS = {
     "close": "stop shutdown",
     "config": "configs topic_configs settings properties",
     "data_dir": "path directory folder log_dir",
-    "delete": "drop remove",
     "dry_run": "validate_only",
     "exist_ok": "if_not_exists",
     "group": "group_id consumer_group",
@@ -57,6 +56,7 @@ COMMANDS = {"clear": "empty purge truncate"}
 _ELSEWHERE = 'pabal.Cluster.connect("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
 _DELETE_BEFORE = 'admin.delete_records({("orders", 0): 5})  # Those before offset 5.'
+_RESET_ONE = 'group.reset("orders", to=42, partitions=[0])'
 _CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
 _DELAY = 'job.release("too many requests", delay="30s")'
 _CAPTURE = 'cluster.worker().create("shop", pabal.connect.SqliteSource("shop.db"))'
@@ -217,7 +217,7 @@ LINES = {
         "topic.clear()": "truncate purge",
         "topic.count() == 0  # To delete all records, write topic.clear().": "empty",
         _DELETE_BEFORE: "delete_records delete_before trim",
-        'topic.config.update(retention="7d")': "alter alter_config set_config configure",
+        'topic.config["max.message.bytes"] = 2_000_000': "alter alter_config set_config configure",
         'topic.config["retention.ms"]': "retention retention_ms",
         "topic.add_partitions(total=6)": "resize repartition set_partitions create_partitions",
         "topic.offsets()": "watermarks",
@@ -253,7 +253,7 @@ LINES = {
         "topic.groups()": "consumers consumer_groups readers",
     },
     "TopicConfig": {
-        'topic.config["retention.ms"] = "7d"': "set alter",
+        'topic.config["max.message.bytes"] = 2_000_000': "set alter",
         'topic.config["retention.ms"]': "retention retention_ms",
         'del topic.config["retention.ms"]': "pop reset delete",
     },
@@ -286,7 +286,6 @@ LINES = {
     },
     "ReadOptions": {
         "topic.read(partition=0, since=3)": "offset start",
-        'cluster.consumer(topic, since="earliest")': "follow",
         'topic.read(since="earliest")': "from_beginning",
         'topic.assert_count(0, after="kitchen")  # Once that group has handled its input.': (
             "within during duration for_ quiet settle"
@@ -304,10 +303,10 @@ LINES = {
         'group.reset("orders", to="earliest")': "topic topics",
         "from pabal.reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
     },
-    "Group.__setattr__": {"group.reset(to=42)": "offset offsets position"},
+    "Group.__setattr__": {_RESET_ONE: "offset offsets position"},
     "Group": {
         'group.reset(to="earliest")': "reset_offsets rewind seek_to_beginning",
-        "group.reset(to=42)": "seek",
+        _RESET_ONE: "seek",
         'cluster.group("new").reset(to=group)': "copy copy_offsets copy_to clone rename",
         "group.partitions()": "offsets committed lags assignment assignments describe",
         "{(one.topic, one.partition): one.lag for one in group.partitions()}": (
@@ -317,7 +316,6 @@ LINES = {
         'cluster.rebalance("kitchen")': "rebalance trigger_rebalance force_rebalance",
         'cluster.expel("kitchen")': "expel kick evict",
         'group.reset(to="latest")': "seek_to_end",
-        'from pabal.reset import Shift; group.reset(to=Shift(3))  # Or to="latest".': "skip",
         "group.wait_until_committed()": (
             "wait wait_for wait_for_lag wait_for_commit wait_until_caught_up wait_caught_up"
         ),
