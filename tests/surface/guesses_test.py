@@ -81,7 +81,7 @@ GUESSES = {
     "topic.to_csv('orders.csv', index=False)": "metadata=False",
     "topic.write([1], sep=';')": 'delimiter=";"',
     "topic.get": "latest=True",
-    "topic.config.set": 'topic.config["retention.ms"] = ',
+    "topic.config.set": 'topic.config["max.message.bytes"] = ',
     "topic.config.update(retention_ms=5)": "it takes changes, retention",
     "row.cups": "row['cups']",
     "row.get": "row.value.get",
@@ -176,11 +176,24 @@ def test_the_error_shows_the_way(names: dict[str, Any], guess: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "guess", ["pabal.partition_of", "cluster.produce_many", "topic.create", "group.reassign"]
+    "guess",
+    [
+        *("pabal.partition_of", "cluster.produce_many", "topic.create", "group.reassign"),
+        *("topic.rate", "topic.drop", "topic.deleted", "group.skip", "group.remove"),
+    ],
 )
 def test_a_name_that_is_only_similar_is_not_suggested(names: dict[str, Any], guess: str) -> None:
     with pytest.raises(AttributeError, match=r"has no attribute '\w+'$"):
         exec(guess, names)
+
+
+def test_an_error_does_not_answer_another_question(names: dict[str, Any]) -> None:
+    with pytest.raises(TypeError, match="'follow' for reading a topic; the options are"):
+        names["topic"].tail(0, follow=True)
+    with pytest.raises(ValueError, match='library="confluent-kafka"'):
+        names["cluster"].client_settings("confluent-kafka")
+    with pytest.raises(ValueError, match="partitioner must be one of"):
+        pabal.explore.examine(names["topic"], 6, partitioner=lambda *_: 0)
 
 
 def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:

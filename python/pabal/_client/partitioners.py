@@ -52,9 +52,7 @@ def key_partitioner(name: object) -> _core.KeyPartitioner:
     """
     names = get_args(PartitionerName)
     if not isinstance(name, str) or name not in names:
-        raise ValueError(
-            f"partitioner must be a callable or one of {', '.join(names)}; not {name!r}"
-        )
+        raise ValueError(f"partitioner must be one of {', '.join(names)}; not {name!r}")
     return _core.KeyPartitioner.__members__[_EQUIVALENTS.get(name, name)]
 
 

@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, get_args
 
 from pabal import _requests
 from pabal._base.arguments import (
@@ -112,7 +112,12 @@ class BaseCluster(Connected):
         >>> cluster.client_settings(library="librdkafka")
         {'bootstrap.servers': '127.0.0.1:...', 'security.protocol': 'PLAINTEXT'}
         """
-        return self._backend.client_settings(user, library, listener)
+        try:
+            return self._backend.client_settings(user, library, listener)
+        except (RuntimeError, ValueError):
+            if user == "pabal" or user not in get_args(Library):
+                raise
+            raise ValueError(f'there is no user {user}; write library="{user}"') from None
 
     def client_properties(self, user: str | None = None, *, listener: str | None = None) -> Path:
         """A file with Java's `client_settings`, for ``--command-config``. `close` removes it.
