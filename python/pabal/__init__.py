@@ -37,6 +37,7 @@ if TYPE_CHECKING:
         tracing,
     )
     from pabal._base.version import __version__
+    from pabal._dead_letters.final_error import FinalError
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
     from pabal.backups import Backups, backup, restore
@@ -63,6 +64,7 @@ __all__ = [
     "Console",
     "Consumer",
     "Fault",
+    "FinalError",
     "Group",
     "InvariantViolated",
     "Job",
@@ -114,6 +116,7 @@ _ORIGINS = {
     "Console": "pabal.console",
     "Consumer": "pabal.consumer",
     "Fault": "pabal.faults",
+    "FinalError": "pabal._dead_letters.final_error",
     "Group": "pabal.group",
     "InvariantViolated": "pabal.simulation",
     "Job": "pabal.queues",

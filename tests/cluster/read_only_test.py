@@ -63,6 +63,7 @@ LOOKS = {
 FAILURES = {
     "cluster": 'topic("ordres"); consumer("ordres"); consumer().end_offsets(("ordres", 0))',
     "consumer": "commit(); committed(first)",
+    "group": "redrive()",
     "admin": 'describe_transactions(["till"]); undelete_topic("nothing")',
 }
 CHANGES = {

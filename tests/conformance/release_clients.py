@@ -85,12 +85,12 @@ def _with_pabal(cluster: Plain, folder: Path) -> Iterator[tuple[str, Plain]]:
 
     def work() -> int:
         jobs: list[object] = []
-        with cluster.queue(_TOPIC, group="senders") as queue:
+        with cluster.queue(_TOPIC, group="senders", dead_letters=False) as queue:
             queue.run(jobs.append, until_empty=True)
         return len(jobs)
 
     def delay() -> None:
-        with cluster.queue(_TOPIC, group="patient") as queue:
+        with cluster.queue(_TOPIC, group="patient", dead_letters=False) as queue:
             next(iter(queue)).release(delay=1)
 
     def aggregate() -> Plain:
@@ -170,8 +170,8 @@ def _calls(cluster: Plain, admin: pabal.Admin, folder: Path) -> dict[str, Callab
         "live picture": lambda: topic.live().close(),
         "picture of the cluster": cluster._repr_html_,
         "backup": lambda: pabal.backup(cluster, folder / "backup"),
-        "retry_delay": lambda: open_queue("late", retry_delay=1),
-        "tries": lambda: open_queue("twice", tries=2),
+        "retry_delay": lambda: open_queue("late", retry_delay=1, dead_letters=False),
+        "tries": lambda: open_queue("twice", tries=2, dead_letters=False),
         "dead_letters": lambda: open_queue("careful", dead_letters=True),
     }
 

@@ -81,27 +81,40 @@ def test_a_worker_that_has_left_joins_again_when_it_polls(office):
     assert drain(queue) == [("second", 1)]
 
 
-def test_the_brokers_write_a_letter_that_the_queue_cannot_write(own_office, caplog):
-    queue = own_office.queue(dead_letters=True)
-    own_office.admin.alter_configs("topic", f"dlq.{own_office.group}", {"max.message.bytes": 2000})
-    own_office.send("tea")
-    take(queue)[0].reject("long " * 2000)
-    assert own_office.reasons(1) == {"tea": "Offset rejected by client."}
-    assert "so the brokers will, without its reason: long long" in caplog.text
-
-
-def test_a_letter_says_that_its_job_was_too_large(own_office, caplog):
-    queue, topic = own_office.queue(dead_letters=True), f"dlq.{own_office.group}"
+def test_a_queue_stops_at_a_job_that_is_too_large_for_a_letter(own_office):
+    queue, topic = own_office.queue(), f"dlq.{own_office.group}"
     own_office.admin.alter_configs("topic", topic, {"max.message.bytes": 2000})
     own_office.send("tea " * 1000)
-    take(queue)[0].reject("no address")
+    with pytest.raises(pabal.errors.MessageTooLargeError, match=f"max.message.bytes of {topic}"):
+        queue.run(lambda job: job.reject("no address"), until_empty=True)
+    assert drain(own_office.queue()) == [("tea " * 1000, 1)]
+
+
+def test_a_brokers_letter_says_that_its_job_was_too_large(own_office):
+    queue, topic = own_office.queue(tries=1), f"dlq.{own_office.group}"
+    own_office.admin.alter_configs("topic", topic, {"max.message.bytes": 2000})
+    own_office.send("tea " * 1000)
+    take(queue)
+    queue.close()
     (letter,) = own_office.letters(1)
     assert (letter.key, letter.value) == (None, None)
     assert dict(letter.headers)["__dlq.errors.copy.omitted"] == b"too large"
-    assert f"has no key and no value: raise max.message.bytes of {topic}" in caplog.text
 
+    queue = own_office.queue()
     assert queue.redrive() == 1
     assert [(job.value, job.headers) for job in take(queue)] == [(b"tea " * 1000, [])]
+
+
+def test_a_topic_that_is_deleted_while_a_worker_runs_is_created_again(own_office):
+    own_office.send("tea", "mate")
+    queue, topic = own_office.queue(), f"dlq.{own_office.group}"
+    take(queue)[0].reject("first")
+    queue.flush()
+    own_office.admin.delete_topic(topic)
+    take(queue)[0].reject("second")
+    queue.flush()
+    assert own_office.reasons(1) == {"mate": "second"}
+    assert own_office.admin.describe_configs("topic", topic)["retention.ms"].value == "-1"
 
 
 def test_a_job_as_large_as_its_topic_allows_fits_into_a_letter(office):
@@ -136,8 +149,8 @@ def test_groups_may_share_an_existing_topic_for_their_letters(office, caplog):
         take(other)[0].reject()
     queue = office.queue(dead_letters=True)
     take(queue)[0].reject()
-    assert queue.redrive() == 1
-    assert "is skipped: it lacks valid __dlq.errors.* headers" in caplog.text
+    assert queue.redrive(all_groups=True) == 1
+    assert "1 record without the headers of a dead letter" in caplog.text
 
 
 def test_redrive_ends_although_the_jobs_fail_again(own_office):
@@ -162,5 +175,5 @@ def test_redrive_reads_the_job_of_a_letter_without_a_copy(own_office, caplog):
     assert [letter.value for letter in own_office.letters(2)] == [None, None]
     own_office.admin.delete_records({(own_office.topic, 0): 1})
     assert queue.redrive() == 1
-    assert "is skipped: it has no copy of its job" in caplog.text
+    assert "1 record without a copy of the original" in caplog.text
     assert drain(queue) == [("secret", 1)]

@@ -14,6 +14,7 @@ def test_a_new_group_gets_its_settings(office):
     office.queue(tries=3, dead_letters=True, retry_delay=0)
     assert office.settings() == {
         "share.auto.offset.reset": "earliest",
+        "share.isolation.level": "read_committed",
         "share.delivery.count.limit": "3",
         "errors.deadletterqueue.topic.name": f"dlq.{office.group}",
         "errors.deadletterqueue.copy.record.enable": "true",

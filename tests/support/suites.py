@@ -19,6 +19,7 @@ SHORT = (
     "broker/",
     "client/",
     "cluster/",
+    "dead_letters/",
     "explore/",
     "partitioning/",
     "files/",

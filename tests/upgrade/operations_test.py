@@ -159,6 +159,20 @@ def test_a_queue_keeps_its_settings_and_sends_each_dead_letter_back_once(tmp_pat
             assert (queue.redrive(), queue.redrive()) == (1, 0)
 
 
+def test_the_position_of_sent_dead_letters_becomes_receipts(tmp_path):
+    with opened(extract(FOLDER / "queue.tar.xz", tmp_path)) as cluster:
+        assert cluster.group("senders").redrive() == 1
+        cluster.group("dlq.senders.redrive.senders").delete()
+        assert cluster.group("senders").redrive() == 0
+        with cluster.consumer("dlq.senders", "dlq.senders.redriven") as reader:
+            records = list(reader.read())
+        first, second = (one.timestamp for one in records if one.topic == "dlq.senders")
+        assert [(one.key.decode(), one.value) for one in records if one.topic != "dlq.senders"] == [
+            (f"mails/0/0/{first}/senders", b""),
+            (f"mails/0/2/{second}/senders", b""),
+        ]
+
+
 def test_a_background_cluster_comes_up_again(tmp_path):
     state = extract(FOLDER / "background.tar.xz", tmp_path)
     path = state / "pabal/shop/cluster.json"

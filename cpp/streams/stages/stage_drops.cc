@@ -16,8 +16,10 @@ namespace {
 
 constexpr std::size_t longest_error_header = 8 << 10;
 
-// Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034).
-std::string dead_letter_headers(std::string_view original, const Failure& failure) {
+// Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034),
+// and by what resending needs: the program, and whether the letter lacks the source's record.
+std::string dead_letter_headers(std::string_view original, const Failure& failure,
+                                const std::string& program, bool is_copy) {
     const bool has_record = !failure.topic.empty();
     const auto added = std::to_array<std::pair<std::string_view, std::string>>({
         {"__streams.errors.exception",
@@ -28,11 +30,13 @@ std::string dead_letter_headers(std::string_view original, const Failure& failur
         {"__streams.errors.partition", has_record ? std::to_string(failure.partition) : ""},
         {"__streams.errors.offset", has_record ? std::to_string(failure.offset) : ""},
         {"__streams.errors.reason", std::string(drop_names.at(index_of(failure.reason)))},
+        {"__streams.errors.group", program},
     });
     std::vector<columns::Header> headers;
-    headers.reserve(added.size());
+    headers.reserve(added.size() + 1);
     for (const auto& [name, value] : added)
         headers.push_back({name, std::string_view(value).substr(0, longest_error_header)});
+    if (!is_copy) headers.push_back({"__streams.errors.copy.omitted", "not available"});
     return columns::changed_headers(original, {}, headers);
 }
 
@@ -154,11 +158,19 @@ bool Stage::report(const Failure& failure) {
 }
 
 void Stage::write_dead_letter(Record record, const Failure& failure) {
-    std::string headers = dead_letter_headers(record.headers, failure);
+    const bool is_copy = record.offset >= 0;  // It was read, not computed.
+    std::string headers = dead_letter_headers(record.headers, failure, plan().id, is_copy);
     record.headers = headers;
-    if (size_of(record) > context_.limit_of(plan().dead_letters)) {
-        record.key = record.value = {};  // The headers still say where the record is.
-        record.headers = headers = dead_letter_headers("", failure);
+    const std::size_t limit = context_.limit_of(plan().dead_letters);
+    if (size_of(record) > limit) {
+        if (is_copy) {
+            return stop(fmt::format(
+                "{}; its dead letter has {} bytes, but the limit is {}: raise max_request_size, "
+                "and max.message.bytes of {}",
+                text(failure), size_of(record), limit, plan().topics[plan().dead_letters].name));
+        }
+        record.key = record.value = {};  // The headers still say which record the row came from.
+        record.headers = headers = dead_letter_headers("", failure, plan().id, is_copy);
     }
     record.partition = context_.partition_for(plan().dead_letters, record.key);
     context_.write(plan().dead_letters, {&record, 1});

@@ -257,6 +257,11 @@ def set_starts(client: Client, group: str, offsets: Mapping[TopicPartition, int]
         raise type(error)(f"group {group} is not a share group") from None
 
 
+def create_share_group(client: Client, group: str) -> None:
+    """Create a share group without start offsets, as its first member would."""
+    _change(client.within(), _SET_STARTS, group, [], _topic_name)
+
+
 def delete_starts(client: Client, group: str, topic: str) -> None:
     """Delete the start offsets of a share group without members in all partitions of a topic."""
     _change(client, _DELETE_STARTS, group, [{"topicName": topic}], _topic_name)

@@ -175,8 +175,11 @@ def of_group(
     return tuple(one.queue or _partition(group, one, one.span) for one in positions if one.span)
 
 
-def readers_of(client: Client, topic: str) -> list[str]:
-    """Return the groups that have an offset in a topic, or a member with one of its partitions."""
+def readers_of(client: Client, topic: str, *, with_hidden: bool = False) -> list[str]:
+    """Return the groups that have an offset in a topic, or a member with one of its partitions.
+
+    ``with_hidden`` adds the groups that the user may list, but not describe.
+    """
     client = client.within()
     topics.describe(client, topic)  # A deleted topic is an error.
     types = {group.id: group.type or "classic" for group in groups.list_all(client)}
@@ -197,7 +200,10 @@ def readers_of(client: Client, topic: str) -> list[str]:
     # The right to describe the cluster lists all groups, also those that this user may not see.
     for name, error in (described.errors | commits.errors | starts.errors).items():
         if name not in readers and type(error) in REFUSALS:
-            warn(f"cannot tell whether group {name} reads {topic}: {error}")
+            if with_hidden:
+                readers.add(name)
+            else:
+                warn(f"cannot tell whether group {name} reads {topic}: {error}")
     return sorted(readers)
 
 

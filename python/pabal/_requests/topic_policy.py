@@ -4,18 +4,29 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import suppress
 
 from pabal import errors
 
-__all__ = ["create_as_allowed"]
+__all__ = ["REPLICAS", "create_as_allowed", "create_replicated"]
 
 Config = Mapping[str, object]
+
+REPLICAS = 3
 
 _SEGMENT = "segment.bytes"
 _RECORD = "max.message.bytes"
 _DEFAULT_RECORD_BYTES = 1 << 20
 
 _log = logging.getLogger("pabal")
+
+
+def create_replicated(create: Callable[[int], None]) -> None:
+    """Call ``create`` with three replicas, or with one for each broker of a smaller cluster."""
+    for replicas in range(REPLICAS, 1, -1):
+        with suppress(errors.InvalidReplicationFactorError):
+            return create(replicas)
+    return create(1)
 
 
 def create_as_allowed(

@@ -12,7 +12,10 @@ from pabal._base.real_time import monotonic
 from pabal._client.feed import Feed
 from pabal._client.offset_lookups import Partition
 from pabal._core import Record, Sends
-from pabal._running.failures import LetterWriter, reason_of
+from pabal._dead_letters.final_error import FinalError
+from pabal._dead_letters.headers import Origin
+from pabal._dead_letters.writer import LetterWriter
+from pabal._running.failures import reason_of
 from pabal._running.order import Call, OrderedSchedule
 from pabal._running.plan import Plan
 from pabal._running.progress import Progress
@@ -141,11 +144,12 @@ class Calls:
             call.delay(monotonic() + _REGISTRY_SECONDS)
             return
         item.tries += 1
-        is_hopeless = call.is_unreadable and isinstance(error, SerializationError)
+        is_unfit = call.is_unreadable and isinstance(error, SerializationError)
+        is_final = is_unfit or isinstance(error, FinalError)
         item.first_failed_at = min(item.first_failed_at, monotonic())
         retry_at = monotonic() + retries.delay_after(item.tries)
         is_overdue = item.count > 1 and retry_at > item.first_failed_at + _WHOLE_BATCH_SECONDS
-        if item.tries < retries.tries and not (is_hopeless or is_overdue):
+        if item.tries < retries.tries and not (is_final or is_overdue):
             message = "%s failed on try %d of %d: %s"
             _log.warning(message, str(item), item.tries, retries.tries, reason, exc_info=error)
             call.delay(retry_at)
@@ -158,9 +162,11 @@ class Calls:
             self._write_letter(self._plan.letters, call, error)
 
     def _write_letter(self, letters: LetterWriter, call: Call, error: BaseException) -> None:
-        item, reason = call.item, reason_of(error)
+        item, record, reason = call.item, call.item.record, reason_of(error)
+        origin = Origin(record.topic, record.partition, record.offset)
+        content = (record.key, record.value, record.headers)
         try:
-            sends = letters.send(item.record, item.tries, reason)
+            sends = letters.send(origin, content, item.tries, reason)
             if not self._have_ended(sends, item):
                 return
             refusal = sends.take_error()

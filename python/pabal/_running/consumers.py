@@ -7,13 +7,15 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import INT32, whole
+from pabal._base.arguments import INT32, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._client.feed import Feed
 from pabal._client.holders import ThreadWorker, Worker
 from pabal._client.poller import Poller
 from pabal._client.steps import Steps
-from pabal._running.failures import LetterWriter, Retries
+from pabal._dead_letters import topics
+from pabal._dead_letters.writer import LetterWriter
+from pabal._running.failures import Retries
 from pabal._running.order import Order
 from pabal._running.plan import Plan, Spans
 from pabal._running.progress import Progress
@@ -69,7 +71,7 @@ class ConsumerRuns:
         retries = Retries.of(tries, retry_delay, max_retry_delay)
         letters = None
         if dead_letters is not False:
-            letters = LetterWriter(self._servers, self._options, dead_letters)
+            letters = LetterWriter(self._servers, self._options, self._letter_topic(dead_letters))
         if self._poller.is_closed:
             raise RuntimeError("the consumer is closed")
         return Plan(
@@ -103,6 +105,13 @@ class ConsumerRuns:
         if self._runs.are_active:
             self._poller.stop()
             yield from self._runs.ending(limit)
+
+    def _letter_topic(self, dead_letters: bool | str) -> str:
+        if dead_letters is not True:
+            return topic_name(text(dead_letters, "dead_letters"))
+        if not self._options["group_id"]:
+            raise ValueError('a consumer without a group needs a topic: dead_letters="dlq.orders"')
+        return topics.of_group(self._options["group_id"])
 
     def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None, caller: Worker) -> NewWork:
         feed = partial(Feed, self._poller, loop=loop, caller=caller, until_empty=plan.until_empty)

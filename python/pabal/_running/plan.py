@@ -8,7 +8,8 @@ from typing import Any, NamedTuple, Protocol, TypedDict
 from pabal._base.arguments import TopicName
 from pabal._base.duration import Duration
 from pabal._core import Record
-from pabal._running.failures import LetterWriter, Retries
+from pabal._dead_letters.writer import LetterWriter
+from pabal._running.failures import Retries
 from pabal._running.order import Order
 from pabal._running.work import Function
 

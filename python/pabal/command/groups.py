@@ -1,4 +1,4 @@
-"""``pabal group``: lists, describes, resets and deletes consumer groups and share groups."""
+"""``pabal group``: lists, describes, resets and deletes groups, and resends their dead letters."""
 
 from __future__ import annotations
 
@@ -8,7 +8,15 @@ from dataclasses import asdict
 from typing import Any
 
 from pabal import _requests
-from pabal.command.connection import connected, nearest_group, nearest_topic
+from pabal._base.plurals import counted
+from pabal.command.connection import (
+    connected,
+    connection_settings,
+    nearest_group,
+    nearest_topic,
+    servers_of,
+    user_errors,
+)
 from pabal.command.parser import CommandParser, topic_partitions
 from pabal.command.terminal import (
     coloured,
@@ -17,11 +25,11 @@ from pabal.command.terminal import (
     printable,
 )
 from pabal.descriptions import GroupDescription, GroupPartition, SharePartition, TopicPartition
-from pabal.errors import LeaderNotAvailableError, PabalError
-from pabal.group import SHARE_COLUMNS, group_of, lag_text, share_row, share_warnings
+from pabal.errors import InvalidConfigError, LeaderNotAvailableError, PabalError
+from pabal.group import SHARE_COLUMNS, Group, group_of, lag_text, share_row, share_warnings
 from pabal.reset import parse_place
 
-__all__ = ["add_options", "topic_partitions"]
+__all__ = ["add_options", "add_redrive", "topic_partitions"]
 
 
 def add_options(parser: CommandParser) -> None:
@@ -56,8 +64,51 @@ def add_options(parser: CommandParser) -> None:
         "--share", action="store_true", help="create a share group if the group does not exist"
     )
 
+    add_redrive(parser)
+
     delete = parser.add_request("delete", "delete groups and their committed offsets", _delete)
     delete.add_argument("names", nargs="+", metavar="GROUP")
+
+
+def add_redrive(parser: CommandParser) -> None:
+    """Add the subcommand that sends dead letters back."""
+    redrive = parser.add_request(
+        "redrive", "send a group's dead letters back to their topics", _redrive
+    )
+    redrive.add_argument(
+        "name",
+        metavar="GROUP",
+        help="the group of a service or a queue, a stream program's id, or connect-NAME for a sink",
+    )
+    redrive.add_argument(
+        "--dead-letters", metavar="TOPIC", help="their topic, if their writer has named one"
+    )
+    redrive.add_argument(
+        "--all-groups",
+        action="store_true",
+        help="send them even if other groups will get them a second time",
+    )
+
+
+def _group(admin: _requests.Client, options: Namespace) -> Group:
+    login = {"bootstrap_servers": servers_of(options), **connection_settings(options)}
+    return group_of(lambda: admin, lambda more: {**login, **more}, options.name)
+
+
+def _redrive(options: Namespace) -> int:
+    with connected(options) as admin, user_errors():
+        try:
+            count = _group(admin, options).redrive(
+                dead_letters=options.dead_letters, all_groups=options.all_groups
+            )
+        except InvalidConfigError:
+            with nearest_group(admin, options.name):
+                _requests.groups.describe(admin, options.name)
+            raise
+    if options.json:
+        return print_json({"sent": count})
+    print(f"Sent {counted(count, 'dead letter')} back.")
+    return 0
 
 
 def _list(options: Namespace) -> int:
@@ -177,7 +228,7 @@ def _reset(options: Namespace) -> int:
         to = parse_place(options.to)
         topics = [topic_partitions(word) for word in options.topics]
         with connected(options) as admin:
-            group = group_of(lambda: admin, options.name)
+            group = _group(admin, options)
             for topic, partitions in topics:
                 with nearest_topic(admin, topic):
                     new = group.reset(

@@ -12,21 +12,13 @@ from pabal import _requests
 from pabal._base.plurals import counted
 from pabal._client.client_config import QUEUE
 from pabal.command.clients import add_client_config, consumer_timeouts, given_settings
-from pabal.command.connection import (
-    connected,
-    connection_settings,
-    nearest_group,
-    nearest_topic,
-    servers_of,
-    user_errors,
-)
+from pabal.command.connection import connected, nearest_topic, servers_of, user_errors
+from pabal.command.groups import add_redrive
 from pabal.command.job_commands import JobCommands, check_program
 from pabal.command.parser import CommandParser, seconds, seconds_or_zero, whole
 from pabal.command.terminal import print_json
-from pabal.errors import InvalidConfigError, PabalError
-from pabal.internal_topics.clients import Clients
+from pabal.errors import PabalError
 from pabal.queues import Queue
-from pabal.queues.redriving import redrive
 
 __all__ = ["add_options"]
 
@@ -74,17 +66,14 @@ def add_options(parser: CommandParser) -> None:
     work.add_argument(
         "--dead-letters",
         action=BooleanOptionalAction,
-        help="keep failed jobs in the topic dlq.GROUP; the default for a new group",
+        help="keep failed jobs in the topic dlq.GROUP; the default",
     )
     work.add_argument(
         "--until-empty", action="store_true", help="stop when the group has finished every job"
     )
     add_client_config(work)
 
-    back = parser.add_request(
-        "redrive", "send a group's dead letters back to their topics", _redrive
-    )
-    back.add_argument("group", metavar="GROUP")
+    add_redrive(parser)
 
 
 def _work(options: Namespace) -> int:
@@ -135,19 +124,3 @@ def _stop_on_signals(queue: Queue) -> None:
 
     for number in numbers:
         signal.signal(number, stop)
-
-
-def _redrive(options: Namespace) -> int:
-    with user_errors():
-        clients = Clients(servers_of(options), connection_settings(options), options.timeout)
-    with closing(clients):
-        try:
-            count = redrive(clients, options.group)
-        except InvalidConfigError:
-            with connected(options) as admin, nearest_group(admin, options.group):
-                _requests.groups.describe(admin, options.group)
-            raise
-    if options.json:
-        return print_json({"sent": count})
-    print(f"Sent {counted(count, 'dead letter')} back.")
-    return 0

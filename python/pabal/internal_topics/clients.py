@@ -6,8 +6,8 @@ import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from pabal._dead_letters.topics import MAX_RECORD_BYTES
 from pabal._requests.topic_policy import create_as_allowed
-from pabal._running.failures import MAX_RECORD_BYTES as MAX_RECORD_BYTES
 from pabal.admin import Admin
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, TopicAlreadyExistsError, UnknownTopicOrPartitionError

@@ -30,10 +30,11 @@ from pabal._base.real_time import backoff, monotonic, time_until
 from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.metrics import Meter
+from pabal._dead_letters.writer import LetterWriter
 from pabal._running.runs import Runs
 from pabal._running.work import time_limit
 from pabal.internal_topics.clients import Clients
-from pabal.queues import group_settings, redriving
+from pabal.queues import group_settings
 from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
 from pabal.queues.rules import Rules
@@ -126,9 +127,9 @@ class QueueClient:
             "max_poll_interval_ms": min(limit, _LONGEST_ABSENCE) * 1000,
         }
         self._core = _core.ShareConsumer(self.bootstrap, options)
-        self.jobs = HeldJobs(
-            self._core, Rules(partial(self._clients, self._call_seconds), group), limit
-        )
+        new_writer = partial(LetterWriter, self.bootstrap, options, is_for_queue=True)
+        rules = Rules(partial(self._clients, self._call_seconds), new_writer, group)
+        self.jobs = HeldJobs(self._core, rules, limit)
         self.group_settings: Mapping[str, str] | None = None  # None before `start`.
         self.is_stopped = False
         self.runs = Runs()
@@ -193,8 +194,9 @@ class QueueClient:
         deadline = monotonic() + timeout
 
         def is_wanted() -> bool:
-            return not self.is_stopped and goes_on()
+            return not (self.is_stopped or self.jobs.failure) and goes_on()
 
+        self._check_letters()
         if not is_wanted():
             return []
         jobs = self.jobs.take_kept(most)
@@ -208,6 +210,10 @@ class QueueClient:
         if not jobs and is_wanted():
             self._core.outages.check_addresses(self._call_seconds)
         return jobs
+
+    def _check_letters(self) -> None:
+        if self.jobs.failure is not None:
+            raise self.jobs.failure
 
     def prepare(self, job: Job, goes_on: Callable[[], bool]) -> bool:
         """Start a job's time limit, deserialize the job, and return whether to work on it.
@@ -293,6 +299,7 @@ class QueueClient:
         if not self.settle(limit):
             late = f"the brokers did not confirm all decisions within {limit:g} s"
             raise TimeoutError(self._core.outages.explain(late))
+        self._check_letters()
 
     def were_all_confirmed(self) -> bool:
         """Return whether the brokers have confirmed all answered decisions since the last call."""
@@ -304,12 +311,12 @@ class QueueClient:
         counts = {"refused": self._core.refused_count(), **self.jobs.counts}
         return {**self._meter.read(**counts), "held_jobs": self.jobs.open_count}
 
-    def redrive(self) -> int:
+    def redrive(self, *, all_groups: bool) -> int:
         """See `pabal.Queue.redrive`."""
         self.check_open()
         self.settle(self._call_seconds)
         with closing(self.connect()) as clients:
-            return redriving.redrive(clients, self.group)
+            return clients.admin.group(self.group).redrive(all_groups=all_groups)
 
     def close(self, timeout: Duration = LONGEST_END) -> None:
         """See `pabal.Queue.close`."""

@@ -1,8 +1,8 @@
-"""The growing delay and the dead letters that a new group gets unless it asks otherwise.
+"""The settings that a queue gives its group unless an argument or the group says otherwise.
 
-With Kafka's own defaults, a short outage of a service uses up all tries at once, and the jobs are
-dropped. The group's ``pabal.queue.defaults`` lists what it got, as ``NAME=VALUE,...``, so that an
-argument can replace a default without a conflict.
+With Kafka's own defaults, a group skips the jobs before its first worker, runs aborted ones, uses
+up all tries in a short outage, and then drops the jobs. The group's ``pabal.queue.defaults`` lists
+what it got, as ``NAME=VALUE,...``, so that an argument can replace a default without a conflict.
 """
 
 from __future__ import annotations
@@ -12,17 +12,25 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 
 from pabal import errors
+from pabal._dead_letters.topics import of_group as letter_topic_of
 from pabal.descriptions import ConfigEntry
 from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters
-from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, START, is_pabals
+from pabal.queues.setting_names import (
+    COPIES,
+    DEAD_LETTER_TOPIC,
+    DEFAULTS,
+    DELAY,
+    ISOLATION,
+    START,
+    is_pabals,
+)
 
-_GROWING = "exponential"  # From a second to a minute, unless the group has other limits.
+# These would change the work of a group that exists. The delay grows from a second to a minute.
+_FOR_NEW_GROUPS = {DELAY: "exponential", ISOLATION: "read_committed"}
 # The listing without any default. Unlike an empty value, it shows that a queue has set the group
 # up.
 _NOTHING = "nothing"
-_NO_DELAY = "retries failed jobs at once, without a delay"
-_NO_LETTERS = "has no dead letters, so it drops the jobs that keep failing"
 
 _log = logging.getLogger("pabal")
 
@@ -35,17 +43,17 @@ def names_in(entries: Mapping[str, ConfigEntry]) -> set[str]:
 
 def listing(values: Mapping[str, str]) -> str:
     """Return ``pabal.queue.defaults`` for these defaults."""
-    return ",".join(f"{name}={value}" for name, value in sorted(values.items())) or _NOTHING
+    listed = sorted(values.keys() - {COPIES})
+    return ",".join(f"{name}={values[name]}" for name in listed) or _NOTHING
 
 
 def of_group(group: str, *, has_dead_letters: bool) -> dict[str, str]:
     """Return the settings that a queue without arguments gives a new group on pabal's brokers."""
-    values = {START: "earliest", DELAY: _GROWING}
+    values = {START: "earliest", **_FOR_NEW_GROUPS}
     if has_dead_letters:
         with suppress(ValueError):  # The group's name is not valid in the name of a topic.
-            values[DEAD_LETTER_TOPIC] = dead_letters.topic_of(group)
-    copies = {COPIES: "true"} if DEAD_LETTER_TOPIC in values else {}
-    return {**values, **copies, DEFAULTS: listing(values)}
+            values |= {DEAD_LETTER_TOPIC: letter_topic_of(group), COPIES: "true"}
+    return {**values, DEFAULTS: listing(values)}
 
 
 def give(
@@ -54,79 +62,80 @@ def give(
     topics: Collection[str],
     chosen: Collection[str],
     *,
-    is_mixed: bool = False,
+    is_new: bool,
+    is_mixed: bool,
 ) -> dict[str, str]:
-    """Give a new group the defaults for what is not ``chosen``, and return the changed settings.
+    """Give a group the defaults for what is neither ``chosen`` nor set, and return them.
 
-    A default that the brokers or the user's rights do not allow is left out with a warning.
-    While some nodes run Kafka, the group gets only Kafka's settings.
+    While some nodes run Kafka, the group gets only Kafka's settings. It raises an error if the
+    group would skip or drop jobs, because the brokers or the user's rights do not allow a default.
     """
 
     def describe() -> dict[str, ConfigEntry]:
         found = clients.admin.describe_configs("group", group)
         return {name: found[name] for name in found if not (is_mixed and is_pabals(name))}
 
+    def is_free(name: str) -> bool:
+        return name not in chosen and (name not in entries or entries[name].source != "group")
+
     entries = describe()
-    if DEFAULTS in entries and entries[DEFAULTS].value:
-        return {}
-    lacks = {DELAY: _NO_DELAY, DEAD_LETTER_TOPIC: _NO_LETTERS}
-    lacks = {
-        name: lack for name, lack in lacks.items() if name not in chosen and _is_free(entries, name)
-    }
+    wanted = {START: "earliest"}
+    if is_free(DEAD_LETTER_TOPIC):
+        wanted |= {DEAD_LETTER_TOPIC: _prepared_topic(clients, group, topics), COPIES: "true"}
+        entries = describe()  # Another worker may have set the group up meanwhile.
+    elif DEAD_LETTER_TOPIC in entries and entries[DEAD_LETTER_TOPIC].value:
+        wanted[COPIES] = "true"
+    if is_new and not (DEFAULTS in entries and entries[DEFAULTS].value):
+        wanted |= _FOR_NEW_GROUPS
+        if is_free(DELAY) and DELAY not in entries:
+            _log.warning(
+                "the new group %s retries failed jobs at once, without a delay: only pabal's "
+                "brokers have delays; retry_delay=0 accepts that",
+                group,
+            )
+    values = {name: one for name, one in wanted.items() if name in entries and is_free(name)}
+    if DEFAULTS in entries and (DELAY in wanted or DEAD_LETTER_TOPIC in values):
+        earlier = {name: entries[name].value or "" for name in names_in(entries)}
+        # Another start position comes too late once the group has begun, so it is a conflict.
+        values[DEFAULTS] = listing(earlier | {key: values[key] for key in values.keys() - {START}})
     try:
-        values = _possible(clients, group, topics, entries, lacks)
-        if DEAD_LETTER_TOPIC in values:  # Another worker may have set the group up meanwhile.
-            entries = describe()
-            values = {name: value for name, value in values.items() if _is_free(entries, name)}
-        if DEFAULTS in entries and _is_free(entries, DEFAULTS):
-            values[DEFAULTS] = listing(values)
-        if DEAD_LETTER_TOPIC in values and _is_free(entries, COPIES):
-            values[COPIES] = "true"
         if values:
             clients.admin.alter_configs("group", group, values)
     except errors.GroupAuthorizationFailedError as error:
-        if lacks:
-            _log.warning("the new group %s %s: %s", group, ", and ".join(lacks.values()), error)
+        if is_new and START in values:
+            raise skipping(group, error) from None
+        if is_new and (lacking := sorted(values.keys() - {DEFAULTS})):
+            _log.warning("the new group %s lacks %s: %s", group, " and ".join(lacking), error)
         return {}
     return values
 
 
-def _is_free(entries: Mapping[str, ConfigEntry], name: str) -> bool:
-    return name not in entries or entries[name].source != "group"
+def skipping(group: str, error: errors.KafkaError) -> errors.KafkaError:
+    """Return the error for a worker that may not set its new group up."""
+    return type(error)(
+        f"the new group {group} would skip the jobs that wait for it: {error}; grant that right, "
+        "or start the group's first worker as a user who has it"
+    )
 
 
-def _possible(
-    clients: Clients,
-    group: str,
-    topics: Collection[str],
-    entries: Mapping[str, ConfigEntry],
-    wanted: Collection[str],
-) -> dict[str, str]:
-    values = {}
-    if DELAY in wanted and DELAY in entries:
-        values[DELAY] = _GROWING
-    elif DELAY in wanted:
-        _log.warning(
-            "the new group %s %s: only pabal's brokers have delays; retry_delay=0 accepts that",
-            *(group, _NO_DELAY),
-        )
-    if DEAD_LETTER_TOPIC in wanted:
-        try:
-            values[DEAD_LETTER_TOPIC] = _prepared_topic(clients, group, topics)
-        except errors.GroupAuthorizationFailedError:
-            raise
-        except (errors.KafkaError, ValueError) as error:
-            if isinstance(error, errors.RetriableError):
-                raise
-            _log.warning("the new group %s %s: %s", group, _NO_LETTERS, error)
-    return values
+def dropping(group: str, error: Exception) -> Exception:
+    """Return the error for a worker that cannot give its group dead letters."""
+    return type(error)(
+        f"group {group} would drop the jobs that keep failing: {error}. To accept that, pass "
+        "dead_letters=False"
+    )
 
 
 def _prepared_topic(clients: Clients, group: str, topics: Collection[str]) -> str:
-    dead_letters.check_brokers(clients)
-    if (topic := dead_letters.topic_of(group)) in topics:
-        raise ValueError(f"{topic} is one of its own topics; name another with dead_letters=")
-    # A user who cannot set the group up leaves no topic behind.
-    clients.admin.alter_configs("group", group, {DEAD_LETTER_TOPIC: topic}, dry_run=True)
-    dead_letters.prepare_topic(clients, topic)
+    try:
+        dead_letters.check_brokers(clients)
+        if (topic := letter_topic_of(group)) in topics:
+            raise ValueError(f"{topic} is one of its own topics; name another with dead_letters=")
+        # A user who cannot set the group up leaves no topic behind.
+        clients.admin.alter_configs("group", group, {DEAD_LETTER_TOPIC: topic}, dry_run=True)
+        dead_letters.prepare_topic(clients, topic, is_in_use=False)
+    except (errors.KafkaError, ValueError) as error:
+        if isinstance(error, errors.RetriableError):
+            raise
+        raise dropping(group, error) from None
     return topic

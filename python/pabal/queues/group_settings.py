@@ -2,7 +2,7 @@
 
 A queue adds the ones that the group lacks. It never changes one that was set, because two versions
 of a program would then overrule each other at each start. The exceptions are the defaults that it
-gives a new group, which nobody has chosen.
+gives a group, which nobody has chosen.
 """
 
 from __future__ import annotations
@@ -18,6 +18,8 @@ from pabal._base.arguments import INT32, address_text, text, topic_name, whole
 from pabal._base.duration import Duration
 from pabal._base.real_time import retry
 from pabal._client.client_config import CONSUMER, bootstrap_protocol, checked_value
+from pabal._dead_letters.topics import of_group as letter_topic_of
+from pabal._requests.group_offsets import create_share_group
 from pabal._requests.kafka_nodes import lacking_group_setting
 from pabal._requests.shares import require_queues
 from pabal.admin import client_of
@@ -33,6 +35,7 @@ from pabal.queues.setting_names import (
     DEAD_LETTER_TOPIC,
     DEFAULTS,
     DELAY,
+    ISOLATION,
     RENEWALS,
     RETRIES,
     START,
@@ -76,7 +79,7 @@ def wishes_of(
         wishes[START] = Wish(auto_offset_reset, f"auto_offset_reset={auto_offset_reset!r}")
     if isolation_level is not None:
         level = checked_value("isolation_level", CONSUMER["isolation_level"], isolation_level)
-        wishes["share.isolation.level"] = Wish(str(level), f"isolation_level={level!r}")
+        wishes[ISOLATION] = Wish(str(level), f"isolation_level={level!r}")
     return wishes
 
 
@@ -102,7 +105,7 @@ def _letter_wishes(group: str, given: bool | str | None) -> dict[str, Wish]:
     if given is None or given is False:
         return {} if given is None else {DEAD_LETTER_TOPIC: Wish("", argument)}
     if given is True:
-        given = dead_letters.topic_of(group)
+        given = letter_topic_of(group)
     if not isinstance(given, str):
         raise TypeError(f"dead_letters must be True, False or a topic, not {type(given).__name__}")
     return {DEAD_LETTER_TOPIC: Wish(topic_name(given), argument), COPIES: Wish("true", argument)}
@@ -119,30 +122,23 @@ def agree(
         If the group has another value, or the brokers refuse one.
     pabal.errors.UnsupportedVersionError
         If the brokers lack share groups, or a feature that was asked for.
+    pabal.errors.GroupAuthorizationFailedError, pabal.errors.TopicAuthorizationFailedError
+        If the group would skip or drop jobs, and the user may not set it up.
     """
     _check_version(clients, wishes)
+    is_new = _is_new(clients, group)
     try:
-        is_new = _is_new(clients, group)
         entries = clients.admin.describe_configs("group", group)
     except errors.GroupAuthorizationFailedError as error:
-        if wishes:
-            raise
-        _log.warning(
-            "%s: a new group skips the jobs before its first worker, retries without a delay and "
-            "drops the jobs that keep failing, and dead letters lack their reasons",
-            error,
-        )
+        _check_unseen(group, wishes, is_new, error)
         return {}
     values = {name: entry.value or "" for name, entry in entries.items()}
     _check_tries(group, wishes, entries)
     missing = _missing(group, wishes, entries)
     kafka = _kafka_node(clients, group, entries, missing, is_new)
-    if is_new and START not in wishes and not _is_set(entries[START]):
-        missing[START] = Wish("earliest", "a new queue")
-    if topic := wishes.get(DEAD_LETTER_TOPIC, Wish("", "")).value:
-        _prepare_dead_letters(clients, topic, is_in_use=topic == values[DEAD_LETTER_TOPIC])
-    elif DEAD_LETTER_TOPIC not in wishes and (topic := values.get(DEAD_LETTER_TOPIC, "")):
-        _restore_dead_letters(clients, topic)
+    in_use = values.get(DEAD_LETTER_TOPIC, "")
+    if topic := wishes.get(DEAD_LETTER_TOPIC, Wish(in_use, "")).value:
+        dead_letters.prepare_topic(clients, topic, is_in_use=topic == in_use)
     changes = {name: wish for name, wish in missing.items() if wish.value != values[name]}
     if (by_default := defaults.names_in(entries)) & missing.keys():
         kept = {name: values[name] for name in by_default - missing.keys()}
@@ -153,14 +149,18 @@ def agree(
             _log.warning(
                 "%s sets %s=%s for all workers of %s", wish.argument, name, wish.value, group
             )
-    given = defaults.give(clients, group, topics, wishes, is_mixed=bool(kafka)) if is_new else {}
+    given = defaults.give(clients, group, topics, wishes, is_new=is_new, is_mixed=bool(kafka))
     values |= given
-    if is_new or changes:
+    if is_new or changes or given:
         _await_brokers(
             clients,
             group,
             {name: values[name] for name in (START, *changes, *given) if name != DEFAULTS},
         )
+    if is_new:
+        # From its existence, a worker that may not read the settings knows that they are there.
+        with suppress(errors.KafkaError):
+            create_share_group(client_of(clients.admin), group)
     if not is_new and RETRIES not in entries:  # Brokers with that setting tell the workers.
         warn_of_deleted_jobs(clients, group)
     if values.get(RENEWALS) == "false":
@@ -179,6 +179,22 @@ def _check_version(clients: Clients, wishes: Mapping[str, Wish]) -> None:
     else:
         check_share_version(clients, "queues", 1, "4.2")
         require_queues(client_of(clients.admin))
+
+
+def _check_unseen(
+    group: str, wishes: Mapping[str, Wish], is_new: bool, error: errors.KafkaError
+) -> None:
+    """Let a worker that may not read the group's settings rely on a user who has set them."""
+    accepted = {name for name, wish in wishes.items() if wish.value in ("", "latest")}
+    if wishes.keys() - accepted:
+        raise error
+    if is_new and START not in accepted:
+        raise defaults.skipping(group, error) from None
+    if DEAD_LETTER_TOPIC in accepted:
+        return
+    if is_new:
+        raise defaults.dropping(group, error) from None
+    _log.warning("%s: the worker leaves dead letters to the brokers, without their reasons", error)
 
 
 def _is_new(clients: Clients, group: str) -> bool:
@@ -241,6 +257,9 @@ def _missing(
         entry = entries.get(name)
         if name in by_default:
             missing[name] = wish
+        elif name == DEAD_LETTER_TOPIC and entry is not None and not entry.value:
+            if wish.value or not _is_set(entry):
+                missing[name] = wish
         elif entry is not None and _is_set(entry):
             if (entry.value or "").lower() != wish.value.lower():
                 raise _conflict(group, name, entry.value, wish)
@@ -266,35 +285,18 @@ def _conflict(
     )
 
 
-def _prepare_dead_letters(clients: Clients, topic: str, is_in_use: bool) -> None:
-    try:
-        dead_letters.prepare_topic(clients, topic)
-    except errors.TopicAuthorizationFailedError:
-        if not is_in_use:  # Otherwise a user with more rights has set the group up.
-            raise
-
-
-def _restore_dead_letters(clients: Clients, topic: str) -> None:
-    """The topic may have been deleted, or the group may have come over a link without it."""
-    with suppress(errors.KafkaError):  # A letter that cannot be written is logged.
-        if not clients.has_topic(topic):
-            dead_letters.create_topic(clients, topic)
-
-
 def _alter(clients: Clients, group: str, wishes: Mapping[str, Wish], is_needed: bool) -> bool:
     """Returns False if the user may not set them, and no argument depends on it."""
-    values = {name: None if one.value in _OFF else one.value for name, one in wishes.items()}
+    values = {name: None if one.value == "none" else one.value for name, one in wishes.items()}
     try:
         clients.admin.alter_configs("group", group, values)
-    except errors.GroupAuthorizationFailedError as error:
+    except errors.GroupAuthorizationFailedError:
         if is_needed:
             raise
-        if START in wishes and wishes[START].value == "earliest":
-            _log.warning("%s: the group skips the jobs before its first worker", error)
         return False
     except (errors.InvalidConfigError, errors.InvalidRequestError) as error:
         given = ", ".join(
-            dict.fromkeys(wishes[name].argument for name in wishes if name not in (START, DEFAULTS))
+            dict.fromkeys(wishes[name].argument for name in wishes if name != DEFAULTS)
         )
         raise errors.InvalidConfigError(f"the brokers refuse {given}: {error}") from None
     return True

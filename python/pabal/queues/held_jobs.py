@@ -16,6 +16,7 @@ from itertools import takewhile
 from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
+from pabal.queues import dead_letters
 from pabal.queues.job import Decision, Identity, Job
 from pabal.queues.redeliveries import Redeliveries
 from pabal.queues.rules import Rules
@@ -37,12 +38,15 @@ class HeldJobs:
         In seconds.
     counts : dict
         How many tries have ended in each way.
+    failure : Exception or None
+        Why a dead letter cannot be written, after which the queue takes no more jobs.
     """
 
     def __init__(self, core: _core.ShareConsumer, rules: Rules, job_timeout: float) -> None:
         self.rules = rules
         self.job_timeout = job_timeout
         self.counts = {"accepted": 0, "released": 0, "rejected": 0}
+        self.failure: Exception | None = None
         self._core = core
         self._lock = threading.RLock()  # Quicker than its condition, for the steps of each job.
         self._changed = threading.Condition(self._lock)
@@ -269,11 +273,11 @@ class HeldJobs:
 
     def _give_up(self, failed: list[tuple[Job, Decision]]) -> None:
         """The protocol carries no reason, so the queue writes the letters and accepts the jobs."""
-        dead_letters, letters = self.rules.dead_letters, []
+        writer, letters = self.rules.writer, []
         for job, decision in failed:
             if not self._is_final_failure(job, decision):  # The group has got more tries.
                 self._send(job, decision)
-            elif dead_letters is not None:
+            elif writer is not None:
                 letters.append((job, decision.reason))
             else:
                 _log.error(
@@ -281,15 +285,21 @@ class HeldJobs:
                     *(job._name(), decision.reason),
                 )
                 self._send(job, decision)
-        if dead_letters is None or not letters:
+        if writer is None or not letters:
             return
-        topic = dead_letters.topic
-        for (job, reason), error in zip(letters, dead_letters.write(letters), strict=True):
+        errors = dead_letters.write(writer, letters, copies=self.rules.copies)
+        for (job, reason), error in zip(letters, errors, strict=True):
             if error is None:
-                _log.error("%s is now a dead letter in %s: %s", job._name(), topic, reason)
+                _log.error("%s is now a dead letter in %s: %s", job._name(), writer.topic, reason)
+                self._send(job, Decision("accepted"))
+            elif (failure := dead_letters.stop_after(error, job, writer.topic)) is not None:
+                _log.error("%s", failure)
+                with self._lock:
+                    self.failure = self.failure or failure
+                    self._give_back(job)
             else:
                 _log.error(
-                    "cannot write %s to %s (%s), so the brokers will, without its reason: %s%s",
-                    *(job._name(), topic, error, reason, dead_letters.loss_after(error)),
+                    "cannot write %s to %s (%s), so the brokers will, without its reason: %s",
+                    *(job._name(), writer.topic, error, reason),
                 )
-            self._send(job, Decision("accepted" if error is None else "rejected"))
+                self._send(job, Decision("rejected"))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 from pabal._base.arguments import INT32, Connected, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import time_until
+from pabal._dead_letters.final_error import FinalError
 from pabal._running.failures import reason_of
 from pabal.display import readable
 from pabal.errors import UnsupportedVersionError
@@ -60,8 +61,9 @@ class Holder(Protocol):
 class Job(Connected):
     """A record of a `pabal.Queue`, which no other worker gets while this one holds it.
 
-    ``with job:`` accepts the job at the end of the block. An exception releases the job instead.
-    The exception is logged and suppressed, unless it ends programs, as `KeyboardInterrupt` does.
+    ``with job:`` accepts the job at the end of the block. An exception releases the job instead,
+    and a `pabal.FinalError` rejects it. The exception is logged and suppressed, unless it ends
+    programs, as `KeyboardInterrupt` does.
 
     `accept`, `release` and `reject` do not wait for the brokers; `pabal.Queue.flush` does. Any
     thread may call them.
@@ -174,7 +176,9 @@ class Job(Connected):
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> bool:
-        if error is not None:
+        if isinstance(error, FinalError) and self._outcome is None:
+            self.reject(reason_of(error))
+        elif error is not None:
             shown = error if isinstance(error, Exception) else None
             self._holder.fail(self, reason_of(error), shown)
         elif self._outcome is None:

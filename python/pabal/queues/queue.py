@@ -32,7 +32,7 @@ class Queue(Connected):
     threads may use one queue.
 
     In a new group, a failed job waits 1, 2, 4 and 8 seconds for its next tries, and then goes to
-    the topic ``dlq.GROUP``. The queue warns if the brokers or its rights do not allow that.
+    the topic ``dlq.GROUP``. The queue refuses to start if its group would skip or drop jobs.
 
     Parameters
     ----------
@@ -52,6 +52,8 @@ class Queue(Connected):
         If a setting is unknown or its value is invalid.
     pabal.errors.InvalidConfigError
         If an argument conflicts with a setting of the group, or the brokers refuse it.
+    pabal.errors.GroupAuthorizationFailedError, pabal.errors.TopicAuthorizationFailedError
+        If the user may not set up the group, or its topic for dead letters.
     pabal.errors.UnsupportedVersionError
         If the brokers lack a feature, as Apache Kafka 4.4 lacks ``retry_delay``.
 
@@ -113,8 +115,8 @@ class Queue(Connected):
         Raises
         ------
         pabal.errors.KafkaError
-            If the group cannot be joined or a topic cannot be read. Outages are retried, with a
-            warning of the logger ``pabal``.
+            If the group cannot be joined, a topic cannot be read, or a dead letter cannot be
+            written. Outages are retried, with a warning of the logger ``pabal``.
 
         Examples
         --------
@@ -213,10 +215,10 @@ class Queue(Connected):
         """
         return self._client.metrics()
 
-    def redrive(self) -> int:
+    def redrive(self, *, all_groups: bool = False) -> int:
         """Send the group's dead letters back to their topics, each once, and return how many.
 
-        They are new records there, which other groups of these topics get too.
+        See `pabal.Group.redrive`, which also explains ``all_groups``.
 
         Examples
         --------
@@ -226,7 +228,7 @@ class Queue(Connected):
         ...     queue.redrive(), queue.redrive()
         (1, 0)
         """
-        return self._client.redrive()
+        return self._client.redrive(all_groups=all_groups)
 
     def close(self, timeout: Duration = LONGEST_END) -> None:
         """Send the remaining decisions, release undecided jobs, and leave the group.

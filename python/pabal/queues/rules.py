@@ -9,8 +9,8 @@ from contextlib import suppress
 
 from pabal import errors
 from pabal._base.real_time import monotonic
+from pabal._dead_letters.writer import LetterWriter
 from pabal.internal_topics.clients import Clients
-from pabal.queues.dead_letters import DeadLetters
 from pabal.queues.group_settings import has_retries
 from pabal.queues.job import Job
 from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, TRIES
@@ -25,16 +25,21 @@ class Rules:
     ----------
     tries : int or None
         The group's limit; None if the user may not read it.
-    dead_letters : DeadLetters or None
-        None if the group has none.
+    writer : LetterWriter or None
+        None if the group has no dead letters.
+    copies : bool
+        Whether a dead letter has the content of its job.
     """
 
-    def __init__(self, connect: Callable[[], Clients], group: str) -> None:
+    def __init__(
+        self, connect: Callable[[], Clients], new_writer: Callable[[str], LetterWriter], group: str
+    ) -> None:
         self.tries: int | None = None
-        self.dead_letters: DeadLetters | None = None
+        self.writer: LetterWriter | None = None
+        self.copies = False
         self._connect = connect
+        self._new_writer = new_writer
         self._group = group
-        self._letter_settings = ("", False)
         self._read_at = 0.0
         self._lock = threading.Lock()
         self._clients: Clients | None = None
@@ -49,14 +54,12 @@ class Rules:
         self._read_at = monotonic()
         if tries := values.get(TRIES):
             self.tries = int(tries) if has_retries(values) else 1
-        topic, copies = values.get(DEAD_LETTER_TOPIC, ""), values.get(COPIES, "").lower() == "true"
+        self.copies = values.get(COPIES, "").lower() == "true"
+        topic, earlier = values.get(DEAD_LETTER_TOPIC, ""), self.writer
         with self._lock:
-            if self._is_closed or (topic, copies) == self._letter_settings:
+            if self._is_closed or topic == (earlier.topic if earlier else ""):
                 return
-            self._letter_settings, earlier = (topic, copies), self.dead_letters
-            self.dead_letters = (
-                DeadLetters(self._connect, self._group, topic, copies) if topic else None
-            )
+            self.writer = self._new_writer(topic) if topic else None
         if earlier is not None:
             earlier.close()
 
@@ -77,6 +80,6 @@ class Rules:
         """Close the connections."""
         with self._lock:
             self._is_closed = True
-        for connected in (self.dead_letters, self._clients):
+        for connected in (self.writer, self._clients):
             if connected is not None:
                 connected.close()

@@ -13,6 +13,7 @@ from pabal._base.arguments import TopicName, flag, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
+from pabal._dead_letters import topics as letter_topics
 from pabal.rows import announced_columns
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
@@ -78,11 +79,13 @@ class Streams:
     ----------
     id : str
         The program's name, after which its consumer group, internal topics and state are named.
-    dead_letters : str, optional
-        The topic for records that a step cannot handle, with the reason in their headers.
+    dead_letters : str or bool, optional
+        The topic for records that a step cannot handle, with the reason in their headers; by
+        default ``ID-dead-letters``. With False, such a record stops the program.
     on_error : {"skip", "stop"} or callable, optional
-        What to do with a record that a step cannot handle. By default it is logged, counted and
-        skipped. A callable gets the `Failure`, and stops the program by returning False.
+        What to do with a record that a step cannot handle. By default the program logs it, writes
+        its dead letter and goes on. A callable gets the `Failure`, and stops the program by
+        returning False.
     on_drop : {"skip", "stop"} or callable, optional
         Like `on_error`, for rows that are late, outdated or lost. One `Failure` may stand for
         several rows.
@@ -106,7 +109,7 @@ class Streams:
         self,
         id: str,
         *,
-        dead_letters: TopicName | None = None,
+        dead_letters: bool | TopicName | None = None,
         on_error: OnError | None = None,
         on_drop: OnError | None = None,
         bootstrap_servers: Servers | None = None,
@@ -117,8 +120,12 @@ class Streams:
                 raise ValueError(f"{name} must be 'skip', 'stop' or a function, not {policy!r}")
         checked_settings(settings)
         self.id = checked_name(id, "id")
-        self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
-        self.on_error: OnError | None = on_error
+        default = None if dead_letters is False else letter_topics.of_application(self.id)
+        named = default if isinstance(dead_letters, bool) else dead_letters
+        self.dead_letters = None if named is None else topic_name(named)
+        # In memory, a failed record is an error unless the program asks for dead letters.
+        self._letters_on_cluster = self.dead_letters or default
+        self.on_error: OnError | None = on_error or ("stop" if dead_letters is False else None)
         self.on_drop: OnError | None = on_drop
         self.servers = bootstrap_servers
         self.settings: StreamsSettings = settings
@@ -397,6 +404,7 @@ class Streams:
         steps: Mapping[Step, list[int]],
         on_failure: Callable[[_core.Failure], bool],
         catalog: Catalog | None = None,
+        dead_letters: str | None = None,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -408,7 +416,7 @@ class Streams:
             listed = list(map(with_null_ratios, with_joined_keys(steps, catalog.sample)))
             listed = list(map(catalog.guarded, listed, used_columns(steps)))
             listed = with_existing_topics(listed, self.id, catalog.topics)
-        dead_letters = self.dead_letters or ""
+        dead_letters = dead_letters or self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
 
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
@@ -421,7 +429,8 @@ class Streams:
         self, clients: Clients, failures: FailureHandler | None, written: Ordered
     ) -> Defined:
         steps = with_distinct_names(written, self.id)
-        plan = self._plan(steps, failures or FailureHandler(self), ClusterCatalog(clients))
+        failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients)
+        plan = self._plan(steps, failures, catalog, self._letters_on_cluster)
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
         warnings += frame_warnings(steps, partial(written_types, clients))
         warnings += class_warnings(steps, clients)

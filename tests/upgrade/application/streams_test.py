@@ -154,7 +154,7 @@ def test_a_program_goes_on_with_its_state(origin: str) -> None:
             assert running.table("cards")["ann"] == {**CARD, "credit": Decimal(str(CARD["credit"]))}
         shop.run(cluster, state_dir="state", until="end")  # Closes the remaining windows.
         results = records(cluster, *TOPICS)
-        assert set(cluster.topics()) == topics
+        assert set(cluster.topics()) == {*topics, "shop-dead-letters"}
     assert {topic: Counter(map(row_of, found)) for topic, found in results.items()} == {
         topic: Counter(expected) for topic, expected in TOPICS.items()
     }

@@ -10,6 +10,7 @@ from functools import cached_property
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
+from pabal._dead_letters.topics import of_receipts
 from pabal.connect.offsets import sink_group
 from pabal.connect.tasks.blocked_topics import Blocked, Blocks
 from pabal.connect.tasks.calls import Caller
@@ -77,7 +78,8 @@ class SinkTask(Task):
         self.missing_topics = sorted(set(options.topics) - existing)
         topics = existing.intersection(options.topics)
         if options.topics_pattern:
-            others = existing - {*self.storage.topics, self.definition.dead_letter_topic}
+            letters = self.definition.dead_letter_topic or ""
+            others = existing - {*self.storage.topics, letters, of_receipts(letters)}
             topics = {topic for topic in others if re.fullmatch(options.topics_pattern, topic)}
         described = [admin.describe_topic(topic) for topic in sorted(topics)]
         share = [

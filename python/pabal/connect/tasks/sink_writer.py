@@ -9,6 +9,7 @@ from typing import Any
 
 from pabal._base.duration import seconds
 from pabal._base.real_time import monotonic
+from pabal._dead_letters.final_error import FinalError
 from pabal.connect.api import ConfigError, RecordOrPlace, Rejected, Sink, require
 from pabal.connect.offsets import sink_group
 from pabal.connect.tasks.batches import (
@@ -198,6 +199,8 @@ class Writer:
                 return
             except Rejected as rejected:
                 record, reason = rejected.record, rejected.reason
+            except FinalError as error:
+                record, reason = None, str(error)
             if record is not None:
                 self._send_dead_letter(self._index_of(record, indexes), reason, "TASK_PUT")
             elif len(indexes) == 1:

@@ -12,6 +12,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal._base.real_time import backoff, monotonic
+from pabal._dead_letters import topics as letter_topics
+from pabal._dead_letters.headers import CONNECTORS, headers_of
+from pabal.admin import client_of
 from pabal.connect.api import ConfigError, Connector
 from pabal.connect.config.definition import Definition
 from pabal.connect.config.secrets import ScrubbingLogger, Secrets
@@ -22,7 +25,6 @@ from pabal.connect.storage import REPORT_SECONDS, Storage
 from pabal.connect.tasks.calls import Caller
 from pabal.connect.transforms import ConnectRecord
 from pabal.internal_topics import creation
-from pabal.internal_topics.clients import MAX_RECORD_BYTES
 from pabal.producer import Producer
 from pabal.records import Record
 
@@ -285,8 +287,9 @@ class Task(ABC):
             # Each retry could write the records before this one again.
             raise ConfigError(f"{what} was rejected, and dead_letters is off: {reason}")
         if not self._has_dead_letter_topic:
-            config = {"max.message.bytes": MAX_RECORD_BYTES, "retention.ms": -1}
-            creation.ensure(self.storage.clients, topic, config)
+            clients = self.storage.clients
+            letter_topics.prepare(client_of(clients.admin).patient(clients.timeout), topic)
+            creation.grow(clients, topic)
             self._has_dead_letter_topic = True
             self.log.warning("rejected records go to %s, first %s: %s", topic, what, reason)
         context = {
@@ -298,10 +301,6 @@ class Task(ABC):
             "stage": stage,
             "exception.message": reason,
         }
-        headers = [
-            (f"__connect.errors.{name}", str(value).encode(errors="backslashreplace"))
-            for name, value in context.items()
-            if value is not None
-        ]
+        headers = headers_of(CONNECTORS, context)
         producer.send(topic, record.value, key=record.key, headers=[*record.headers, *headers])
         self.status.rejected += 1

@@ -8,7 +8,13 @@ from functools import cached_property
 
 from pabal import _core
 from pabal._base.guesses import nearest
-from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
+from pabal._dead_letters import topics as letter_topics
+from pabal.admin import client_of
+from pabal.errors import (
+    InvalidConfigError,
+    TopicAuthorizationFailedError,
+    UnknownTopicOrPartitionError,
+)
 from pabal.internal_topics import creation
 from pabal.streams.changes import as_recomputed, continuation
 from pabal.streams.live import program_topic
@@ -106,16 +112,28 @@ class Preparation:
         self._prepare_internal(self.program_topic.name, program_topic.TOPIC_CONFIG)
         # First, so that a reset finds every topic.
         self.program_topic.add_plan(self._plan, self._stores)
-        for topic, count in zip(self._plan.topics, self.layout.partitions, strict=True):
+        topics, replicas = self._plan.topics, clients.settings["replication_factor"]
+        letters = None if self._plan.dead_letters is None else topics[self._plan.dead_letters].name
+        for topic, count in zip(topics, self.layout.partitions, strict=True):
             name, counts[topic.name] = topic.name, count
             if topic.kind in _CONFIGS:
                 self._prepare_internal(name, {**_INTERNAL_CONFIG, **_CONFIGS[topic.kind]})
+            elif name == letters:
+                self._prepare_dead_letters(name, replicas)
             elif name in self.missing:
-                replicas = clients.settings["replication_factor"]
                 clients.create_topic(name, count, replicas, self._sink_config(name))
             if name in self.missing.keys() - clients.created_topics:
                 counts[name] = len(creation.describe(clients, name).partitions)
         self.layout = _core.lay_out(self._plan, counts)
+
+    def _prepare_dead_letters(self, name: str, replicas: int | None) -> None:
+        patient = client_of(self._clients.admin).patient(self._clients.timeout)
+        try:
+            letter_topics.prepare(patient, name, replicas=replicas)
+        except (TopicAuthorizationFailedError, InvalidConfigError) as error:
+            raise type(error)(
+                f"{error}; with dead_letters=False, a failed record stops {self._plan.id}"
+            ) from None
 
     def _prepare_internal(self, name: str, config: Mapping[str, object]) -> None:
         replicas = self._clients.settings["replication_factor"]
