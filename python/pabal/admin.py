@@ -605,7 +605,7 @@ class Admin:
         >>> admin.group("kitchen").id
         'kitchen'
         """
-        return group_of(lambda: self._client, group_id)
+        return group_of(lambda: self._client, lambda more: {**self._given, **more}, group_id)
 
     def delete_group(self, group_id: GroupName, *, timeout: Duration | None = None) -> None:
         """Delete a group and its committed offsets.

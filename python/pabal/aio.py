@@ -848,10 +848,10 @@ class Queue(_Client[queue_client.QueueClient]):
         """Return how this worker's tries have ended; see `pabal.Queue.metrics`."""
         return self._blocking.metrics()
 
-    async def redrive(self) -> int:
+    async def redrive(self, *, all_groups: bool = False) -> int:
         """Send the group's dead letters back to their topics, each once, and return how many."""
         await self._begin()
-        return await in_thread(self._blocking.redrive)
+        return await in_thread(lambda: self._blocking.redrive(all_groups=all_groups))
 
     async def close(self, timeout: Duration = queue_client.LONGEST_END) -> None:
         """Send the remaining decisions, release undecided jobs, and leave the group."""

@@ -682,7 +682,7 @@ class Consumer(Connected):
         A record is finished when the function has returned and its sends are delivered. The run
         finishes its work before it gives up a partition. It returns after `stop` or SIGTERM, and
         raises `KeyboardInterrupt` after Ctrl-C. A failure stops it and is raised, unless ``tries``
-        or ``dead_letters`` deal with it.
+        or ``dead_letters`` deal with it. A `pabal.FinalError` is not tried again.
 
         Parameters
         ----------
@@ -710,7 +710,8 @@ class Consumer(Connected):
             If given, the delay doubles after each try, up to this many seconds.
         dead_letters : bool or str
             True sends a record that has failed its last try to the topic ``dlq.GROUP``. A string
-            names another topic. With False, such a record stops the run.
+            names another topic. With False, such a record stops the run. `pabal.Group.redrive`
+            sends dead letters back.
         until_empty : bool
             Whether to return when the consumer has partitions and has finished all their records.
 

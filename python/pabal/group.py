@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Mapping
+from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
 from pabal._base.arguments import (
@@ -15,6 +15,7 @@ from pabal._base.arguments import (
     flag,
     items,
     text,
+    topic_name,
     whole,
 )
 from pabal._base.duration import Duration, seconds
@@ -40,6 +41,9 @@ if TYPE_CHECKING:
     pass
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
+
+# Returns the arguments of a further client, with these settings.
+Login = Callable[[Mapping[str, object]], dict[str, Any]]
 
 SHARE_COLUMNS = (
     *("topic", "partition", "start", "log end", "lag"),
@@ -67,6 +71,7 @@ class Group(GroupHandle):
 
     _id: str
     _admin: Callable[[], Client]
+    _login: Login
 
     def __init__(self, *_: object, **__: object) -> None:
         raise TypeError("get a group from a cluster: pabal.Cluster.connect(address).group(id)")
@@ -345,6 +350,38 @@ class Group(GroupHandle):
             raise ValueError(f"group {self._id} has no committed offsets to copy: check its name")
         return stored
 
+    def redrive(self, *, dead_letters: TopicName | None = None, all_groups: bool = False) -> int:
+        """Send the group's dead letters back to their topics, each once, and return how many.
+
+        The group may be that of a service, a queue, a stream program or a sink, and may be running.
+        The records keep their keys, values, headers and partitions.
+
+        Parameters
+        ----------
+        dead_letters : str, optional
+            The topic with the dead letters, if their writer has named one.
+        all_groups : bool
+            Send them even if other groups read their topics, and will get them a second time.
+
+        Raises
+        ------
+        pabal.errors.PabalError
+            If other groups would get them, without ``all_groups``. Nothing is sent then.
+
+        Examples
+        --------
+        >>> _ = cluster.create_topic("cups").write(["2", "many"])
+        >>> with cluster.consumer("cups", group="counters") as cups:
+        ...     cups.run(lambda cup: int(cup.value), dead_letters=True, until_empty=True)
+        >>> cluster.group("counters").redrive(), cluster.group("counters").redrive()
+        (1, 0)
+        """
+        from pabal._redriving import redrive  # Slow to import.
+
+        topic = None if dead_letters is None else topic_name(dead_letters)
+        all_groups = flag(all_groups, "all_groups")
+        return redrive(self._admin(), self._login({}), self._id, topic, all_groups=all_groups)
+
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the group and its committed offsets.
 
@@ -462,8 +499,8 @@ def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 
 
-def group_of(admin: Callable[[], Client], group_id: GroupName) -> Group:
+def group_of(admin: Callable[[], Client], login: Login, group_id: GroupName) -> Group:
     """Return a group that shares the connection of a cluster or an admin client."""
     group = Group.__new__(Group)
-    group._admin, group._id = admin, text(group_id, "group_id")
+    group._admin, group._login, group._id = admin, login, text(group_id, "group_id")
     return group

@@ -556,14 +556,14 @@ class QueueArguments(QueueSettings, total=False):
         Makes the delay double with each try, up to this.
     dead_letters : bool or str
         Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
-        to the topic with this name. True by default in a new group. Without dead letters they
-        are dropped, with an error in the log.
+        to the topic with this name. True by default. With False, they are dropped, with an error in
+        the log.
     since : {"earliest", "latest"}
         Where the group starts in a partition. A new group starts at the earliest job.
     auto_offset_reset : {"earliest", "latest"}
         Kafka's name for ``since``.
     isolation_level : {"read_uncommitted", "read_committed"}
-        Whether the group also gets the jobs of open and aborted transactions, which is the default.
+        Whether the group also gets the jobs of open and aborted transactions. A new group does not.
     job_timeout : timedelta or float or None
         After how many seconds an undecided job counts as failed: 300 by default, None for never.
     key_deserializer, value_deserializer : str or callable

@@ -112,7 +112,7 @@ def test_an_endless_consumer_without_a_group_starts_at_the_end(cluster, topic):
         assert consumer.poll() == []
 
 
-@pytest.mark.parametrize("reader", [name for name in IN_GROUPS | ALONE if name != "queue"])
+@pytest.mark.parametrize("reader", IN_GROUPS | ALONE)
 def test_a_reader_gets_a_late_commit_and_no_aborted_record(cluster, topic, reader):
     with cluster.producer(transactional_id=topic.name) as producer:
         for end in (producer.abort_transaction, producer.commit_transaction):

@@ -264,6 +264,7 @@ def test_a_program_that_may_not_add_the_partition_runs_and_warns(caplog):
         cluster.create_topic("payouts", partitions=2)
         cluster.create_topic("shop-program", config={"cleanup.policy": "compact"})
         cluster.allow("ann", "read", "write", topic=["orders", "payouts", "shop-program"])
+        cluster.allow("ann", "create", "write", topic="shop-dead-letters")
         cluster.allow("ann", "all", group="shop", transactional_id="shop-", prefixed=True)
         order(cluster, 1)
         login = cluster.client_settings("ann")

@@ -91,7 +91,7 @@ def test_instances_that_start_at_once_create_the_topics(
         for name, config in configs.items()
     }
     assert kinds == {
-        *((name, "delete", "-1") for name in ("entries", "copies", "repartition")),
+        *((name, "delete", "-1") for name in ("entries", "copies", "repartition", "letters")),
         *((name, "compact", "-1") for name in ("balances", "changelog", "program")),
     }
     assert cluster.topic("copies").partitions == 3

@@ -409,7 +409,7 @@ class BaseCluster(Connected):
         >>> cluster.group("readers")
         <pabal.Group 'readers'>
         """
-        return group_of(self._backend.admin, group_id)
+        return group_of(self._backend.admin, self._backend.client_arguments, group_id)
 
     def groups(self) -> dict[str, Group]:
         """All groups that the user may describe, by id."""

@@ -219,7 +219,7 @@ class Topic(TopicHandle):
         """
         admin = self._admin().within(seconds(timeout, "timeout"))
         readers = _requests.lag.readers_of(admin, self._name)
-        return {name: group_of(self._admin, name) for name in readers}
+        return {name: group_of(self._admin, self._login, name) for name in readers}
 
     @overload
     def partition_for(self, key: str | bytes | int) -> int: ...
@@ -742,7 +742,7 @@ class Topic(TopicHandle):
         count = whole(count, "count")
         wait = Wait(self._admin, "topic.assert_count", timeout)
         if after is not None and not isinstance(after, Group):
-            after = group_of(self._admin, text(after, "after, a group or its id,"))
+            after = group_of(self._admin, self._login, text(after, "after, a group or its id,"))
         if (names := topic_names(items(named(inputs), "inputs"))) and after is None:
             raise TypeError("inputs are the topics of a group: name that in after=")
         with closing(self._arrivals(where, options)) as arrivals:

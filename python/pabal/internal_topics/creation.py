@@ -8,17 +8,16 @@ coordinator, which the cluster has only once enough of them have (KIP-115).
 
 from __future__ import annotations
 
-import contextlib
 import logging
 from collections.abc import Mapping, Sequence
 
 from pabal import _requests, errors
 from pabal._base.real_time import retry
+from pabal._requests.topic_policy import REPLICAS, create_replicated
 from pabal.admin import client_of
 from pabal.descriptions import BrokerNode, TopicDescription
 from pabal.internal_topics.clients import Clients
 
-_REPLICAS = 3
 _CLEANING = ("cleanup.policy", "delete.retention.ms")
 
 _log = logging.getLogger("pabal")
@@ -41,10 +40,7 @@ def ensure(
 
 def create(clients: Clients, name: str, partitions: int, config: Mapping[str, object]) -> None:
     """Create a topic with three replicas, or with one on each broker of a smaller cluster."""
-    for replicas in range(_REPLICAS, 1, -1):
-        with contextlib.suppress(errors.InvalidReplicationFactorError):
-            return clients.create_topic(name, partitions, replicas, config)
-    return clients.create_topic(name, partitions, 1, config)
+    create_replicated(lambda replicas: clients.create_topic(name, partitions, replicas, config))
 
 
 def describe(clients: Clients, name: str) -> TopicDescription:
@@ -61,7 +57,7 @@ def grow(clients: Clients, name: str, replicas: int | None = None) -> None:
     """Add the replicas that a topic lacks, because the cluster was smaller at its creation."""
     admin, partitions = clients.admin, describe(clients, name).partitions
     brokers = admin.describe_cluster().brokers
-    wanted = min(replicas or _REPLICAS, len(brokers))
+    wanted = min(replicas or REPLICAS, len(brokers))
     targets = {
         (name, one.index): _completed(one.replicas, wanted, brokers, one.index)
         for one in partitions
