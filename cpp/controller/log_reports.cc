@@ -191,7 +191,7 @@ std::vector<metadata::Record> LogReports::elect(BrokerId broker,
     }
     if (!cannot_report(broker, image)) return records;
 
-    // During an upgrade, a last leader of an older version leads again, as it would in Kafka.
+    // A last leader that runs Kafka reports no log. It leads again, as under Kafka's controller.
     const auto objects = [](const Answer& answer) { return answer.log.contradicts_leader; };
     for (const auto& topic : image.topics()) {
         for (PartitionIndex index(0); const PartitionImage& partition : topic->partitions) {

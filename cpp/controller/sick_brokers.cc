@@ -180,7 +180,7 @@ std::optional<SickBrokers::Symptom> SickBrokers::diagnose(BrokerId id, const Clu
         REACHED("slow-trial-is-tolerated");
         return std::nullopt;
     }
-    // A broker that is silent, or of an older version, is not known to be better off.
+    // A broker that is silent, or runs Kafka, is not known to be better off.
     for (const auto& [other, registered] : image.brokers()) {
         if (!is_active(image, other)) continue;
         const auto found = brokers_.find(other);

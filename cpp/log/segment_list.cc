@@ -6,7 +6,7 @@
 namespace pabal::log {
 namespace {
 
-// Each entry is followed by its runs. Without any, version 0 is written, which older releases read.
+// Each entry is followed by its runs. Without any, version 0 is written, which is smaller.
 constexpr std::uint8_t version_with_runs = 1;
 constexpr std::size_t list_checksum_bytes = 4;  // The checksum of the rest comes first.
 constexpr std::size_t list_header_bytes = list_checksum_bytes + 14;

@@ -16,7 +16,7 @@ from uuid import UUID
 
 import pytest
 
-from pabal.streams import Expr, Failure, Streams, TestDriver, coalesce, col, lit, struct, when
+from pabal.streams import Expr, Failure, Streams, TestDriver, col, lit, when
 
 WIDE = decimal.Context(prec=200)
 
@@ -135,33 +135,31 @@ def test_a_list_of_decimals_is_summed_exactly() -> None:
 @pytest.mark.parametrize(
     ("expression", "expected"),
     [
-        (day.str.slice(0, 7), "2026-01"),
+        (day.cast(str).str.slice(0, 7), "2026-01"),
         (day >= "2026-01-01", True),
-        (day >= "2026-02", False),
-        (day != "", True),
-        (day == col("note"), True),
-        (day.is_in(["2026-01-31", "never"]), True),
         (clock < "13:00", True),
-        ((day + "T" + clock).str.to_datetime().dt.hour(), 12),
-        (day.str.to_datetime("%Y-%m-%d").dt.day(), 31),
-        (day.cast(bytes).cast(str), "2026-01-31"),
-        (a + " EUR", "9.50 EUR"),
-        (a.str.len_chars(), 4),
         (a.is_in(["9.50", "1"]), True),
         (a < "10", True),
         (b.fill_null("0").cast(str), "0"),
-        (b.fill_null("unknown"), "unknown"),
-        (col("many").list.join("+"), "1.0+2"),
         (col("many").list.contains("2"), True),
-        (coalesce(struct(x=a), struct(x=lit("none"))).struct.field("x"), "9.50"),
         ((date(2026, 1, 1) + lit(timedelta(hours=3))).cast(str), "2026-01-01T03:00:00Z"),
         (lit(UUID(int=10)).str.ends_with("0a"), True),
     ],
     ids=repr,
 )
-def test_decimals_dates_and_times_still_work_as_texts(expression: Expr, expected: object) -> None:
+def test_a_constant_text_takes_the_type_of_its_column(expression: Expr, expected: object) -> None:
     row = {"a": "9.50", "many": ["1.0", "2"], "day": "2026-01-31", "clock": "12:30:00"}
-    assert computed(expression, row | {"note": "2026-01-31"}) == [expected]
+    assert computed(expression, row) == [expected]
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [day == col("note"), day >= "2026-02", a + " EUR", a.str.len_chars(), b.fill_null("unknown")],
+    ids=repr,
+)
+def test_a_decimal_or_a_date_becomes_text_only_by_a_cast(expression: Expr) -> None:
+    with pytest.raises((TypeError, ValueError), match=r"cast|expected"):
+        computed(expression)
 
 
 def test_the_text_of_a_date_in_an_expression_does_not_change() -> None:

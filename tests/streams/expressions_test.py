@@ -392,7 +392,7 @@ def test_a_row_fails(code: str, message: str) -> None:
         ('m + Decimal("sNaN")', "is not a decimal that a column can hold"),
         ('m.round(1, "up")', "mode must be half_to_even, half_away_from_zero or to_zero"),
         ("m.round(39)", "decimals must be an int between 0 and 38"),
-        ("day + clock", "these types cannot be added; use dt.combine or concat_str"),
+        ("day + clock", "from date and time in rows: expected"),
         ('day.dt.strftime("%H")', "the format may only contain %Y"),
         ('s.str.to_time("%I:%M")', "%I and %p must be used together"),
         ('t.dt.offset_by("1 day")', "expected an interval such as 1mo"),

@@ -333,8 +333,6 @@ Kernel conversion_between(Kind from, Kind to) {
 Status choose_conversion(Term* term) {
     Term& argument = term->arguments[0];
     const Type& to = term->type;
-    if (is_stored_as_text(argument.type.kind) && to.kind == Kind::bytes)
-        widen({Kind::text}, &argument);
     term->kernel = conversion_between(argument.type.kind, to.kind);
     if (term->kernel != nullptr) return {};
     return refusal(text(argument.type) + " cannot be converted to " + text(to));

@@ -85,12 +85,7 @@ ColumnPtr find_items(Call& call) {
 }
 
 Status check_join_items(Term* term) {
-    const Kind kind = item_type(*term).kind;
-    if (is_stored_as_text(kind)) {
-        widen(list_type({Kind::text}), &term->arguments[0]);
-    } else if (kind != Kind::text) {
-        return refusal("expected list[str]");
-    }
+    if (item_type(*term).kind != Kind::text) return refusal("expected list[str]");
     return {};
 }
 

@@ -99,10 +99,6 @@ Result<Type> common_type(const Type& a, const Type& b) {
     if (b.kind == Kind::null || a == b) return a;
     if (is_numeric(a.kind) && is_numeric(b.kind)) return common_numeric_type(a, b);
     if (has_day(a.kind) && has_day(b.kind)) return common_timestamp_type(a, b);
-    if ((a.kind == Kind::text && is_stored_as_text(b.kind)) ||
-        (b.kind == Kind::text && is_stored_as_text(a.kind))) {
-        return Type{Kind::text};
-    }
     const auto same_name = [&](const Field& x, const Field& y) {
         return a.kind == Kind::list || x.name == y.name;
     };

@@ -88,14 +88,8 @@ inline Type list_type(Type item) {
     return {Kind::list, {{"item", std::move(item)}}};
 }
 
-// Programs that were written when these kinds were texts still treat them as texts.
-inline bool is_stored_as_text(Kind kind) {
-    return kind == Kind::decimal || kind == Kind::date || kind == Kind::time;
-}
-
 // Returns the type to which both can be widened: a null to any type, a boolean to an integer, that
-// to a decimal, that to a real, a date to a timestamp, a kind that `is_stored_as_text` to a text,
-// and lists and structures by their parts.
+// to a decimal, that to a real, a date to a timestamp, and lists and structures by their parts.
 Result<Type> common_type(const Type& a, const Type& b);
 // Like `common_type`, but constants first take the type of the other terms, if they can.
 Result<Type> common_type_of(std::span<Term* const> terms);

@@ -114,15 +114,6 @@ Status check_concatenation(Term* term) {
     return {};
 }
 
-// Refuses e.g. a date plus a time, although each of them can stand for a text.
-Status check_text_sum(Term* term) {
-    const auto was_widened = [](const Term& text) {
-        return !text.arguments.empty() && text.arguments[0].written == text.written;
-    };
-    if (!std::ranges::all_of(term->arguments, was_widened)) return {};
-    return refusal("these types cannot be added; use dt.combine or concat_str");
-}
-
 ColumnPtr concatenate_texts(Call& call) {
     const auto separator = call.term().option<std::string>("separator", "");
     std::string joined;
@@ -165,7 +156,7 @@ ColumnPtr set_headers(Call& call) {
 std::span<const Operation> text_operations() {
     using enum Kind;
     static constexpr Operation table[] = {
-        {"add", {text, text}, text, concatenate_texts, check_text_sum},
+        {"add", {text, text}, text, concatenate_texts},
         {"concat_str", one_or_more, text, concatenate_texts, check_concatenation},
         {"header", {bytes, text}, bytes, find_headers},
         {"with_header", {bytes, text, bytes}, bytes, set_headers},
