@@ -26,7 +26,7 @@ from pabal.command import cli
 from pabal.command.http_options import add_http_options
 from pabal.command.kafka import tool
 from pabal.command.parser import CommandParser
-from pabal.connect import ConnectorOptions, Connectors, Worker
+from pabal.connect import ConnectorOptions, Connectors, Sink, Source, Worker
 from pabal.connect.config import catalog
 from pabal.fixtures.options import MARKERS
 from pabal.http import HttpSettings
@@ -126,8 +126,17 @@ def _own_bases(owner: type) -> list[type]:
     return [base for base in owner.__mro__ if base.__module__.startswith("pabal")]
 
 
+def connector_base(value: object) -> type | None:
+    """Return `Source` or `Sink` for a built-in connector."""
+    bases = value.__mro__[1:] if inspect.isclass(value) else ()
+    return next((base for base in bases if base in (Source, Sink)), None)
+
+
 def members_of(owner: type) -> list[str]:
     """Return the public methods, properties and attributes of a class."""
+    if connector := connector_base(owner):  # Its own methods are steps of its work.
+        fields = dataclasses.fields(owner) if dataclasses.is_dataclass(owner) else ()
+        return sorted({*members_of(connector), *(one.name for one in fields if one.init)})
     names: set[str] = set()
     for base in _own_bases(owner):
         names.update(vars(base))

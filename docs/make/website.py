@@ -17,7 +17,7 @@ from importlib import resources
 from pathlib import Path
 
 import nbformat
-from reference import DOCS, RETURNED, api_sections
+from reference import DOCS, RETURNED, api_sections, connector_base
 
 ROOT = DOCS.parent
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
@@ -120,18 +120,23 @@ def _menu(text: str) -> list[dict[str, str]]:
 
 def _api_pages() -> Iterator[tuple[str, str]]:
     """Yield a page for each name of the package itself, and one for each module."""
-    sections = {title: list(names) for title, names in api_sections().items()}
+    sections = {title: dict(names) for title, names in api_sections().items()}
     # Its hundred keys would crowd the search, so it goes to a page that is not searched.
-    sections["pabal.streams"].remove("pabal.streams.StreamsSettings")
-    sections["pabal.streams.settings"].append("pabal.streams.StreamsSettings")
+    moved = "pabal.streams.StreamsSettings"
+    sections["pabal.streams.settings"][moved] = sections["pabal.streams"].pop(moved)
     for title, names in sections.items():
-        entries = {name: f"::: {name}" for name in names}
+        entries = {name: _entry(name, value) for name, value in names.items()}
         head = f"::: {title}\n    options: {{show_root_heading: false, members: false}}"
         if title == "pabal":
             yield title, head
             yield from ((name.removeprefix("pabal."), text) for name, text in entries.items())
         else:
             yield title, "\n\n".join(["" if title == RETURNED else head, *entries.values()])
+
+
+def _entry(name: str, value: object) -> str:
+    """A built-in connector shows its settings, but not its methods."""
+    return f"::: {name}" + ("\n    options: {members: false}" if connector_base(value) else "")
 
 
 def _notebook(path: Path) -> Iterator[str]:

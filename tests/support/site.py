@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from pabal.connect import Sink, Source
 from support.manual import ROOT
 
 # Runs the site's own search worker, with the messages that a page sends to it.
@@ -50,6 +51,8 @@ def members_of(owner: Any) -> set[str]:
     """The public members of a class that the reference has to list."""
     if not inspect.isclass(owner):
         return set()
+    for base in {Source, Sink}.intersection(owner.__mro__[1:]):
+        return members_of(base)  # A built-in connector's own methods are internal.
     foreign = [base for base in owner.__mro__ if not base.__module__.startswith("pabal")]
     native_tuple = ("n_fields", "n_sequence_fields", "n_unnamed_fields")
     own = set(dir(owner)).difference(native_tuple, *map(dir, foreign))
