@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "bindings/arrow_stream.h"
-#include "bindings/released.h"
 
 namespace py = pybind11;
 
@@ -159,7 +158,7 @@ bool holds_headers(const ArrowSchema& schema) {
     return std::string_view(pair.format) == "+s" && pair.n_children == 2;
 }
 
-void warn_of_unsent(const std::vector<std::string>& columns) {
+void refuse_unsent(const std::vector<std::string>& columns) {
     // Together, these say where `poll_arrow` has found a record. They are no part of it.
     const auto is_place = [](const std::string& name) {
         return name == "topic" || name == "partition" || name == "offset";
@@ -171,8 +170,8 @@ void warn_of_unsent(const std::vector<std::string>& columns) {
         if (!is_polled || !is_place(name)) names += (names.empty() ? "" : ", ") + name;
     }
     if (names.empty()) return;
-    const std::string message = "send_arrow() does not send these columns: " + names + rows_hint;
-    call_with(imported("pabal._base.notices", "warn"), message);
+    throw py::type_error("send_arrow() would not send these columns: " + names +
+                         "; select the others first" + rows_hint);
 }
 
 }  // namespace
@@ -219,7 +218,7 @@ struct ArrowSource::State : ArrowStream {
                 "the table needs a column value, and may have key and timestamp; its columns are " +
                 names + rows_hint);
         }
-        warn_of_unsent(unsent);
+        refuse_unsent(unsent);
     }
 
     void understand_headers(const ArrowSchema& lists, int child) {

@@ -114,22 +114,36 @@ public:
                                      const std::optional<py::list>& keys,
                                      const py::object& partition,
                                      const std::optional<py::list>& timestamps, bool wait,
-                                     const py::object& headers,
-                                     const std::optional<py::list>& other_headers,
-                                     const py::object& complete) {
+                                     const py::object& headers) {
         prepare_send();
-        return noted(send_lists(appender_, topic, values, keys, partition, timestamps, headers,
-                                wait, other_headers, complete),
-                     wait);
+        embedded::BulkDelivery delivery;
+        send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait, {},
+                   py::none(), &delivery);
+        return noted(std::move(delivery), wait);
+    }
+    // These two are for `Topic.write`, which has a producer of its own and checks the delivery.
+    void send_chunk(const std::string& topic, const py::list& values,
+                    const std::optional<py::list>& keys, const py::object& partition,
+                    const std::optional<py::list>& timestamps, const py::object& headers,
+                    const std::optional<py::list>& other_headers, const py::object& complete,
+                    embedded::BulkDelivery* delivery) {
+        prepare_send();
+        send_lists(appender_, topic, values, keys, partition, timestamps, headers, true,
+                   other_headers, complete, delivery);
     }
     // Stops, and returns false, once a record of this producer has failed. A flush reports it.
     bool send_run(const std::string& topic, RowRecords* rows, const py::object& partition,
-                  const py::object& headers, const py::object& complete) {
-        return bindings::send_run(appender_, topic, rows, partition, headers, complete, [this] {
+                  const py::object& headers, const py::object& complete,
+                  embedded::BulkDelivery* delivery) {
+        const auto may_go_on = [this] {
             prepare_send();
             return records_->totals(records_->lock()).failed_count == 0;
-        });
+        };
+        return bindings::send_run(appender_, topic, rows, partition, headers, complete, may_go_on,
+                                  delivery);
     }
+    // Returns the timestamp of a record without one, which follows the clock of a local cluster.
+    std::int64_t now() const { return appender_.now().milliseconds; }
     embedded::BulkDelivery send_arrow(const std::string& topic, const py::object& data,
                                       const py::object& partition, bool wait) {
         prepare_send();
@@ -457,8 +471,9 @@ void bind_producer(py::module_& module) {
         .def("counts", &Producer::counts)
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
              py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,
-             py::arg("headers") = py::none(), py::arg("other_headers") = py::none(),
-             py::arg("complete") = py::none())
+             py::arg("headers") = py::none())
+        .def("send_chunk", &Producer::send_chunk)
+        .def("now", &Producer::now)
         .def("send_run", &Producer::send_run)
         .def("send_arrow", &Producer::send_arrow, py::arg("topic"), py::arg("data"),
              py::arg("partition"), py::arg("wait") = true)

@@ -12,6 +12,7 @@
 #include "base/plural.h"
 #include "bindings/arrow_source.h"
 #include "bindings/byte_argument.h"
+#include "bindings/released.h"
 #include "bindings/send_arguments.h"
 #include "bindings/waiting.h"
 #include "embedded/producer.h"
@@ -78,6 +79,11 @@ std::optional<ByteView> part_bytes(const RowRecords::Part& part, const char* wha
     return held->view();
 }
 
+py::object object_of(const std::optional<ByteView>& bytes) {
+    if (!bytes) return py::none();
+    return py::bytes(reinterpret_cast<const char*>(bytes->data()), bytes->size());
+}
+
 std::optional<std::int64_t> partition_argument(const py::object& partition) {
     if (partition.is_none()) return std::nullopt;
     return integer_argument(partition.ptr(), "partition");
@@ -125,15 +131,14 @@ std::string bulk_delivery_repr(const BulkDelivery& delivery) {
 
 }  // namespace
 
-BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, const py::list& values,
+void send_lists(RecordAppender& appender, const std::string& topic, const py::list& values,
                         const std::optional<py::list>& keys, const py::object& partition,
                         const std::optional<py::list>& timestamps, const py::object& headers,
                         bool wait, const std::optional<py::list>& other_headers,
-                        const py::object& complete) {
+                        const py::object& complete, BulkDelivery* delivery) {
     const std::size_t count = values.size();
     ASSERT((!keys || keys->size() == count) && (!timestamps || timestamps->size() == count),
            "keys and timestamps have the length of values");
-    BulkDelivery delivery;
     std::vector<NewRecord> records;
     CallHeaders all_headers(headers, complete);
     // A list has a partition for each record.
@@ -167,18 +172,19 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
                 throw;
             }
         }
-        append_all(appender, topic, where, records, wait, &delivery);
+        append_all(appender, topic, where, records, wait, delivery);
     }
-    return delivery;
 }
 
 bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* rows,
               const py::object& partition, const py::object& headers,
-              const py::object& complete, const std::function<bool()>& may_go_on) {
+              const py::object& complete, const std::function<bool()>& may_go_on,
+              BulkDelivery* delivery) {
     const auto where = partition_argument(partition);
     CallHeaders all_headers(headers, complete);
-    while (const RowRecords::Encoded* row = rows->next()) {
-        if (!may_go_on()) return false;
+    while (may_go_on()) {
+        const RowRecords::Encoded* const row = rows->next();
+        if (row == nullptr) return true;
         ByteArgument value;
         ByteArgument key;
         const WallTime time = row->time < 0 ? appender.now() : WallTime{row->time};
@@ -187,22 +193,25 @@ bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* ro
                                all_headers.of(rows->other_headers())};
         const auto appended = appender.append(topic, where, record, block_until_change);
         if (!appended.ok()) raise_at(appended.error(), rows->count());
+        delivery->add(appended->delivery, appended->index);
         rows->count_taken();
     }
-    return true;
+    return false;
 }
 
 BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, const py::object& data,
                         const py::object& partition, bool wait) {
-    const auto where = partition_argument(partition);
+    const bool asks = PyCallable_Check(partition.ptr()) != 0;
+    const std::size_t step = asks ? 1 : records_per_lock;
+    auto where = asks ? std::nullopt : partition_argument(partition);
     ArrowSource source(data);
     BulkDelivery delivery;
     std::vector<NewRecord> records;
     std::vector<std::vector<record::RecordHeader>> headers(records_per_lock);
     while (source.next()) {
         const std::size_t count = source.size();
-        for (std::size_t begin = 0; begin < count; begin += records_per_lock) {
-            const std::size_t end = std::min(count, begin + records_per_lock);
+        for (std::size_t begin = 0; begin < count; begin += step) {
+            const std::size_t end = std::min(count, begin + step);
             const WallTime now = appender.now();
             records.resize(end - begin);
             for (std::size_t index = begin; index < end; ++index) {
@@ -210,6 +219,11 @@ BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, cons
                 source.headers(index, &headers[index - begin]);
                 records[index - begin] = {source.value(index), source.key(index),
                                           WallTime{timestamp}, headers[index - begin]};
+            }
+            if (asks) {
+                const py::object chosen =
+                    call_with(partition, object_of(records[0].key), object_of(records[0].value));
+                where = partition_argument(chosen);
             }
             append_all(appender, topic, where, records, wait, &delivery);
         }
@@ -232,6 +246,17 @@ void bind_bulk_delivery(py::module_& module) {
         .def("__len__", &BulkDelivery::size)
         .def("__repr__", &bulk_delivery_repr)
         .attr("__module__") = "pabal.producer";
+    module.def("ordered_delivery", [] {
+        BulkDelivery delivery;
+        delivery.keep_order();
+        return delivery;
+    });
+    module.def("unacknowledged", [](const BulkDelivery& delivery) {
+        py::list found;
+        for (const auto& [position, code] : delivery.unacknowledged())
+            found.append(py::make_tuple(position, static_cast<int>(code)));
+        return found;
+    });
 }
 
 }  // namespace pabal::bindings

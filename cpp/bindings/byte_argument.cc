@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "bindings/direct_calls.h"
 #include "bindings/json_encoder.h"
 #include "bindings/released.h"
 
@@ -28,17 +29,17 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
     }
     if (PyObject_CheckBuffer(from)) {
         if (!take_buffer(from, &buffer_, &view_)) return false;
-        // A buffer without dimensions is a number of numpy, and refused like other numbers.
+        // A buffer without dimensions is a number of numpy, and taken like other numbers.
         if (buffer_.ndim > 0) return true;
     }
+    const bool is_key = std::string_view(what) == "key";
     const bool is_value = std::string_view(what) == "value";
-    if (PyDict_Check(from) && is_value) {
-        json_ = json_bytes(from);
-        if (!json_) {
-            json_ = pybind11::reinterpret_steal<pybind11::object>(
-                call_python("pabal.serializers", "dict_bytes", "(O)", from));
-        }
-        return json_ && take(json_.ptr(), what);
+    if (is_key || (is_value && PyDict_Check(from))) {
+        encoded_ = pybind11::reinterpret_steal<pybind11::object>(
+            is_key ? call_python("pabal._base.key_bytes", "sent_key", "(O)", from)
+                   : guarded([&] { return sent_json(from).release().ptr(); }));
+        view_.reset();
+        return encoded_ && take(encoded_.ptr(), what);
     }
     if (std::string_view(what) == "header value") {
         PyErr_Format(PyExc_TypeError, "a %s must be bytes, str, a buffer or None, not %.100s", what,

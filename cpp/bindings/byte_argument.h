@@ -1,5 +1,6 @@
 // The bytes of a Python argument without a copy: bytes, text (as UTF-8) or any contiguous buffer.
-// A dict as a record's value becomes JSON. Keeps the argument's memory alive.
+// A dict as a record's value becomes JSON, and any other key gets the bytes that `Topic.write`
+// gives it. Keeps the argument's memory alive.
 #pragma once
 
 #include <pybind11/pybind11.h>
@@ -36,7 +37,7 @@ private:
 
     std::optional<ByteView> view_;
     Py_buffer buffer_{};
-    pybind11::object json_;
+    pybind11::object encoded_;
 };
 
 }  // namespace pabal::bindings

@@ -187,13 +187,6 @@ PyObject* decode_or_call(PyObject* otherwise, PyObject* const* arguments, Py_ssi
     });
 }
 
-PyObject* encode_or_none(PyObject*, PyObject* value) {
-    return guarded([&] {
-        py::object bytes = json_bytes(value);
-        return bytes ? bytes.release().ptr() : Py_NewRef(Py_None);
-    });
-}
-
 }  // namespace
 
 py::object decoded_json(std::string_view text, py::handle exact_number) {
@@ -207,9 +200,7 @@ bool has_json_shortcut(py::handle deserializer) {
 
 void bind_json(py::module_& module) {
     static PyMethodDef decode = {"deserialize", erased(decode_or_call), METH_FASTCALL, nullptr};
-    static PyMethodDef encode = {"json_bytes", encode_or_none, METH_O,
-                                 "Returns a value as JSON, or None to leave it to Python."};
-    module.attr("json_bytes") = owned(PyCFunction_New(&encode, nullptr));
+    bind_json_encoder(module);
     module.def(
         "with_json_shortcut",
         [](const py::object& parse) { return owned(PyCFunction_New(&decode, parse.ptr())); },

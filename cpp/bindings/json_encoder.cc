@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <utility>
 
 #include "bindings/direct_calls.h"
 #include "bindings/released.h"
@@ -16,9 +17,8 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-// Far below Python's limit of recursion. It also ends the walk through a value that contains
-// itself.
-constexpr int deepest_encoded = 48;
+// Python's usual limit of recursion. It also ends the walk through a value that contains itself.
+constexpr int deepest = 1000;
 // A decimal with more digits has another type.
 constexpr std::size_t usual_decimal_digits = 38;
 
@@ -31,27 +31,63 @@ py::object attribute_of(PyObject* object, PyObject* name) {
     return owned(unless_interpreter_ends([&] { return PyObject_GetAttr(object, name); }));
 }
 
-py::object content_by(const py::object& shortcut, PyObject* object) {
-    if (!PyTuple_CheckExact(shortcut.ptr())) return called(shortcut, object);
-    py::dict fields;
-    for (const py::handle name : py::reinterpret_borrow<py::tuple>(shortcut))
-        fields[name] = attribute_of(object, name.ptr());
-    return std::move(fields);
+void check_depth(int depth) {
+    if (depth >= deepest) throw py::value_error("a value is nested too deeply, or contains itself");
 }
 
-// Returns an empty result for an error that the value is to blame for. The path in Python will meet
-// it again, and word it. Other errors, such as Ctrl-C, would not come twice.
-template <class Action>
-auto unless_invalid(Action action) -> decltype(action()) {
-    try {
-        return action();
-    } catch (const py::error_already_set& error) {
-        for (PyObject* kind : {PyExc_TypeError, PyExc_ValueError, PyExc_OverflowError,
-                               PyExc_AttributeError, PyExc_RecursionError}) {
-            if (error.matches(kind)) return {};
+// Returns a member of pabal._base.json_writing, and keeps it in `known`. That is no static with an
+// initializer, because the import may let another thread come here.
+py::handle from_json_writing(const char* name, PyObject** known) {
+    if (*known == nullptr) *known = imported("pabal._base.json_writing", name).release().ptr();
+    return *known;
+}
+
+[[noreturn]] void refuse_changed_dict() {
+    PyErr_SetString(PyExc_RuntimeError, "dictionary changed size during iteration");
+    throw py::error_already_set();
+}
+
+bool is_scalar(PyObject* value) {
+    return PyUnicode_CheckExact(value) || PyLong_CheckExact(value) || PyBool_Check(value) ||
+           value == Py_None ||
+           (PyFloat_CheckExact(value) && std::isfinite(PyFloat_AS_DOUBLE(value)));
+}
+
+// Returns a copy in which `content_of` has replaced each object, until it returns its argument.
+py::object plain_data(const py::object& value, py::handle content_of, int depth) {
+    if (is_scalar(value.ptr())) return value;
+    check_depth(depth);
+    if (PyDict_CheckExact(value.ptr())) {
+        const py::dict fields = owned(PyDict_Copy(value.ptr()));
+        for (const auto& [name, item] : fields) {
+            if (is_scalar(item.ptr())) continue;
+            fields[name] =
+                plain_data(py::reinterpret_borrow<py::object>(item), content_of, depth + 1);
         }
-        throw;
+        return fields;
     }
+    if (PyList_CheckExact(value.ptr()) || PyTuple_CheckExact(value.ptr())) {
+        const py::list items = owned(PySequence_List(value.ptr()));
+        for (std::size_t at = 0; at < items.size(); ++at)
+            items[at] = plain_data(items[at], content_of, depth + 1);
+        return items;
+    }
+    const py::object content = called(content_of, value.ptr());
+    return content.is(value) ? value : plain_data(content, content_of, depth + 1);
+}
+
+template <JsonEncoder::Dialect dialect>
+PyObject* encode_with_hook(PyObject*, PyObject* const* arguments, Py_ssize_t count) {
+    return guarded([&] {
+        if (count != 2) throw py::type_error("expected a value and a hook");
+        JsonEncoder encoder(arguments[1], dialect);
+        encoder.encode(arguments[0]);
+        const std::string_view text = encoder.text();
+        const auto size = static_cast<Py_ssize_t>(text.size());
+        return dialect == JsonEncoder::Dialect::change
+                   ? PyUnicode_DecodeUTF8(text.data(), size, "surrogatepass")
+                   : PyBytes_FromStringAndSize(text.data(), size);
+    });
 }
 
 // For a short text that is no value of the caller, such as the digits of a number.
@@ -61,12 +97,20 @@ std::string_view own_text(const py::object& text) {
 
 }  // namespace
 
-std::string_view utf8_of(PyObject* text, py::object* held) {
+py::object content_by(const py::object& reader, PyObject* object) {
+    if (!PyTuple_CheckExact(reader.ptr())) return called(reader, object);
+    py::dict fields;
+    for (const py::handle name : py::reinterpret_borrow<py::tuple>(reader))
+        fields[name] = attribute_of(object, name.ptr());
+    return std::move(fields);
+}
+
+std::string_view utf8_of(PyObject* text, py::object* held, const char* errors) {
     if (PyUnicode_IS_COMPACT_ASCII(text)) [[likely]] {
         return {static_cast<const char*>(PyUnicode_DATA(text)),
                 static_cast<std::size_t>(PyUnicode_GET_LENGTH(text))};
     }
-    *held = owned(PyUnicode_AsUTF8String(text));
+    *held = owned(PyUnicode_AsEncodedString(text, nullptr, errors));
     return {PyBytes_AS_STRING(held->ptr()),
             static_cast<std::size_t>(PyBytes_GET_SIZE(held->ptr()))};
 }
@@ -105,47 +149,55 @@ void JsonEncoder::note_hidden(char type, std::string_view detail) {
     shape_->push_back('\xFF');  // No byte of UTF-8.
 }
 
-bool JsonEncoder::encode(PyObject* value, std::string* shape) {
+void JsonEncoder::encode(PyObject* value, std::string* shape) {
     at_ = begin_;
     shape_ = shape;
-    has_nan_ = false;
+    has_spelled_value_ = skips_others_ = false;
     is_plain_ = true;
-    if (!unless_invalid([&] { return put_value(value, 0); })) return false;
-    if (has_nan_) note('N');
-    return true;
+    try {
+        put_value(value, 0);
+    } catch (const py::error_already_set& error) {
+        const std::string path = std::exchange(path_, {});
+        if (!error.matches(PyExc_TypeError) && !error.matches(PyExc_ValueError)) throw;
+        const py::str message(error.value());
+        if (!message.attr("startswith")("$ ").cast<bool>()) throw;
+        error.value().attr("args") = py::make_tuple(message.attr("replace")("$", "$" + path, 1));
+        throw;
+    }
+    if (has_spelled_value_ && shape != nullptr) shape->clear();
 }
 
-py::object JsonEncoder::fields_of(PyObject* object) {
-    return unless_invalid([&]() -> py::object {
-        const py::object shortcut = called(shortcut_for_, py::type::handle_of(object).ptr());
-        if (shortcut.is_none() || PyUnicode_Check(shortcut.ptr())) return {};
-        py::object content = content_by(shortcut, object);
-        return PyDict_CheckExact(content.ptr()) ? content : py::object();
-    });
+bool JsonEncoder::encode_plain(PyObject* value) {
+    at_ = begin_;
+    shape_ = nullptr;
+    is_plain_ = skips_others_ = true;
+    put_value(value, 0);
+    return is_plain_;
 }
 
-bool JsonEncoder::put_value(PyObject* value, int depth) {
+void JsonEncoder::put_value(PyObject* value, int depth) {
     const PyTypeObject* type = Py_TYPE(value);
     if (type == &PyUnicode_Type) {
         note('s');
         return put_text(value);
     }
     if (type == &PyLong_Type) return put_integer(value);
-    if (type == &PyFloat_Type) return put_float(PyFloat_AS_DOUBLE(value));
+    if (type == &PyFloat_Type && put_float(PyFloat_AS_DOUBLE(value))) return;
     if (type == &PyBool_Type || value == Py_None) {
         note(value == Py_None ? 'n' : 'b');
-        put(value == Py_None ? "null" : value == Py_True ? std::string_view("true") : "false");
-        return true;
+        return put(value == Py_None   ? "null"
+                   : value == Py_True ? std::string_view("true")
+                                      : "false");
     }
-    if (depth == deepest_encoded) return false;
+    check_depth(depth);
     // Python code may run from here on, and remove the value from its container.
     const auto held = py::reinterpret_borrow<py::object>(value);
     if (type == &PyDict_Type) return put_dict(value, depth);
     if (type == &PyList_Type || type == &PyTuple_Type) return put_items(value, depth);
-    return put_other(value, depth);
+    put_other(value, depth);
 }
 
-bool JsonEncoder::put_dict(PyObject* dict, int depth) {
+void JsonEncoder::put_dict(PyObject* dict, int depth) {
     const Py_ssize_t count = PyDict_GET_SIZE(dict);
     Py_ssize_t position = 0;
     PyObject* name = nullptr;
@@ -153,15 +205,27 @@ bool JsonEncoder::put_dict(PyObject* dict, int depth) {
     put('{');
     note('{');
     for (Py_ssize_t index = 0; index < count; ++index) {
-        if (PyDict_Next(dict, &position, &name, &value) == 0) return false;
+        if (PyDict_Next(dict, &position, &name, &value) == 0) refuse_changed_dict();
         if (index > 0) put(',');
         const std::size_t name_start = text().size();
-        if (!put_name(name)) return false;
+        py::object held;
+        if (PyUnicode_CheckExact(name)) [[likely]] {
+            put_text(name);
+        } else {
+            held = py::reinterpret_borrow<py::object>(value);  // Python code may run.
+            put_name(name);
+        }
+        const std::size_t name_size = text().size() - name_start;
         const std::size_t shape_size = shape_ == nullptr ? 0 : shape_->size();
         const std::size_t hidden_count = hidden_count_;
         if (shape_ != nullptr) shape_->append(text().substr(name_start));
         put(':');
-        if (!put_value(value, depth + 1)) return false;
+        try {
+            put_value(value, depth + 1);
+        } catch (const py::error_already_set&) {
+            path_.insert(0, text().substr(name_start + 1, name_size - 2)).insert(0, ".");
+            throw;
+        }
         if (shape_ != nullptr && depth == 0 && hidden_count_ == hidden_count) {
             shape_->resize(shape_size);
         }
@@ -169,18 +233,25 @@ bool JsonEncoder::put_dict(PyObject* dict, int depth) {
     put('}');
     if (depth > 0) note('}');
     // Another thread may have changed the dict, if Python code has run.
-    return is_plain_ ||
-           (PyDict_GET_SIZE(dict) == count && PyDict_Next(dict, &position, &name, &value) == 0);
+    if (!is_plain_ &&
+        (PyDict_GET_SIZE(dict) != count || PyDict_Next(dict, &position, &name, &value) != 0)) {
+        refuse_changed_dict();
+    }
 }
 
-bool JsonEncoder::put_items(PyObject* sequence, int depth) {
+void JsonEncoder::put_items(PyObject* sequence, int depth) {
     put('[');
     note('[');
     std::size_t last_start = shape_ == nullptr ? 0 : shape_->size();
     for (Py_ssize_t index = 0; index < PySequence_Fast_GET_SIZE(sequence); ++index) {
         if (index > 0) put(',');
         const std::size_t start = shape_ == nullptr ? 0 : shape_->size();
-        if (!put_value(PySequence_Fast_GET_ITEM(sequence, index), depth + 1)) return false;
+        try {
+            put_value(PySequence_Fast_GET_ITEM(sequence, index), depth + 1);
+        } catch (const py::error_already_set&) {
+            path_.insert(0, '[' + std::to_string(index) + ']');
+            throw;
+        }
         if (shape_ == nullptr) continue;
         // An item like the one before it does not change the type of the list.
         const std::string_view shape = *shape_;
@@ -192,35 +263,37 @@ bool JsonEncoder::put_items(PyObject* sequence, int depth) {
     }
     put(']');
     note(']');
-    return true;
 }
 
-bool JsonEncoder::put_name(PyObject* name) {
-    if (PyUnicode_CheckExact(name)) [[likely]] {
-        return put_text(name);
+void JsonEncoder::put_name(PyObject* name) {
+    int overflow = 1;
+    const std::int64_t number =
+        PyLong_CheckExact(name) ? PyLong_AsLongLongAndOverflow(name, &overflow) : 0;
+    if (overflow == 0) {
+        put('"');
+        at_ = columns::write_integer(room(columns::max_number_bytes), number);
+        return put('"');
     }
-    if (!PyLong_CheckExact(name)) return false;
-    int overflow = 0;
-    const std::int64_t number = PyLong_AsLongLongAndOverflow(name, &overflow);
-    put('"');
-    at_ = columns::write_integer(room(columns::max_number_bytes), number);
-    put('"');
-    return overflow == 0;
+    static PyObject* name_text = nullptr;
+    const auto held = py::reinterpret_borrow<py::object>(name);
+    is_plain_ = false;
+    if (skips_others_) return put("\"\"");
+    put_text(called(from_json_writing("name_text", &name_text), name).ptr());
 }
 
-bool JsonEncoder::put_text(PyObject* text) {
+void JsonEncoder::put_text(PyObject* text) {
     py::object held;
-    columns::spell_json_string(utf8_of(text, &held), [this](auto part) { put(part); });
-    return true;
+    const char* const errors = dialect_ == Dialect::change ? "surrogatepass" : nullptr;
+    columns::spell_json_string(utf8_of(text, &held, errors), [this](auto part) { put(part); });
 }
 
-bool JsonEncoder::put_integer(PyObject* number) {
+void JsonEncoder::put_integer(PyObject* number) {
     int overflow = 0;
     const std::int64_t value = PyLong_AsLongLongAndOverflow(number, &overflow);
     if (overflow == 0) [[likely]] {
         note('i');
         at_ = columns::write_integer(room(columns::max_number_bytes), value);
-        return true;
+        return;
     }
     // The type of a larger one depends on its digits. Python limits their number.
     const auto held = py::reinterpret_borrow<py::object>(number);
@@ -230,7 +303,6 @@ bool JsonEncoder::put_integer(PyObject* number) {
     if (shape_ != nullptr) {
         *shape_ += (overflow < 0 ? '-' : '+') + std::to_string(own_text(digits).size());
     }
-    return true;
 }
 
 bool JsonEncoder::put_float(double number) {
@@ -239,31 +311,33 @@ bool JsonEncoder::put_float(double number) {
         at_ = columns::write_real(room(columns::max_number_bytes), number);
         return true;
     }
+    if (std::isinf(number) || dialect_ == Dialect::change) return false;
     note('n');
     put("null");
-    has_nan_ = true;
-    is_plain_ = false;
-    return std::isnan(number);
+    return true;
 }
 
-bool JsonEncoder::put_other(PyObject* value, int depth) {
+void JsonEncoder::put_other(PyObject* value, int depth) {
     is_plain_ = false;
+    if (skips_others_) return;
     if (PyDateTimeAPI == nullptr) PyDateTime_IMPORT;
     if (PyDateTimeAPI == nullptr) throw py::error_already_set();
-    if (PyDateTime_CheckExact(value)) return put_datetime(value);
+    if (PyDateTime_CheckExact(value) && put_datetime(value)) return;
     if (PyDate_CheckExact(value)) {
         note_hidden('d');
         put('"');
         put_date(value);
-        put('"');
-        return true;
+        return put('"');
     }
-    const py::object shortcut = called(shortcut_for_, py::type::handle_of(value).ptr());
-    if (shortcut.is_none()) return false;
-    if (PyUnicode_Check(shortcut.ptr())) {
-        return own_text(shortcut) == "uuid" ? put_uuid(value) : put_decimal(value);
+    py::object reader = called(hook_, py::type::handle_of(value).ptr());
+    if (PyUnicode_Check(reader.ptr())) {
+        if (own_text(reader) == "uuid" ? put_uuid(value) : put_decimal(value)) return;
+        reader = called(hook_, reinterpret_cast<PyObject*>(&PyBaseObject_Type));
     }
-    return put_value(content_by(shortcut, value).ptr(), depth + 1);
+    const py::object content = content_by(reader, value);
+    if (!PyBytes_CheckExact(content.ptr())) return put_value(content.ptr(), depth + 1);
+    has_spelled_value_ = true;
+    put(content.cast<std::string_view>());
 }
 
 bool JsonEncoder::put_datetime(PyObject* moment) {
@@ -271,8 +345,9 @@ bool JsonEncoder::put_datetime(PyObject* moment) {
     py::object in_utc;
     if (zone == Py_None || zone == PyDateTime_TimeZone_UTC) {
         note_hidden(zone == Py_None ? 't' : 'z');
-    } else if (zones_ == Zones::offset) {
-        return put_text(call_with(py::handle(moment).attr("isoformat")).ptr());
+    } else if (dialect_ == Dialect::sent) {
+        put_text(call_with(py::handle(moment).attr("isoformat")).ptr());
+        return true;
     } else {
         const py::object key = py::getattr(zone, "key", py::none());
         if (!key.is_none() && !PyUnicode_CheckExact(key.ptr())) return false;
@@ -293,7 +368,7 @@ bool JsonEncoder::put_datetime(PyObject* moment) {
         put('.');
         put_digits(microseconds, 6);
     }
-    if (zone != Py_None) put(zones_ == Zones::utc ? std::string_view("Z") : "+00:00");
+    if (zone != Py_None) put(dialect_ == Dialect::sent ? "+00:00" : std::string_view("Z"));
     put('"');
     return true;
 }
@@ -337,18 +412,28 @@ bool JsonEncoder::put_decimal(PyObject* decimal) {
     if (digits.find_first_not_of("0123456789.-") != std::string_view::npos) return false;
     const std::size_t point = std::min(digits.find('.'), digits.size() - 1);
     note_hidden('D', std::to_string(digits.size() - 1 - point));
-    return put_text(text.ptr());
+    put_text(text.ptr());
+    return true;
 }
 
-py::object json_bytes(PyObject* value) {
-    // Not a static with an initializer: the import may let another thread come here.
-    static PyObject* shortcut_for = nullptr;
-    if (shortcut_for == nullptr) {
-        shortcut_for = imported("pabal._base.object_contents", "shortcut_for").release().ptr();
-    }
-    JsonEncoder encoder(shortcut_for, JsonEncoder::Zones::offset);
-    if (!encoder.encode(value)) return {};
+py::object sent_json(PyObject* dict) {
+    static PyObject* hook = nullptr;
+    JsonEncoder encoder(from_json_writing("SENT", &hook), JsonEncoder::Dialect::sent);
+    encoder.encode(dict);
     return py::bytes(encoder.text());
+}
+
+void bind_json_encoder(py::module_& module) {
+    using enum JsonEncoder::Dialect;
+    static PyMethodDef functions[] = {
+        {"json_bytes", erased(encode_with_hook<sent>), METH_FASTCALL, nullptr},
+        {"json_text", erased(encode_with_hook<change>), METH_FASTCALL, nullptr},
+    };
+    for (PyMethodDef& function : functions)
+        module.attr(function.ml_name) = owned(PyCFunction_New(&function, nullptr));
+    module.def("plain_data", [](const py::object& value, py::handle content_of) {
+        return plain_data(value, content_of, 0);
+    });
 }
 
 }  // namespace pabal::bindings

@@ -13,6 +13,7 @@ namespace pabal::bindings {
 namespace {
 
 constexpr std::size_t most_shapes = 1024;
+constexpr std::size_t most_taken_bytes = 16 << 20;
 // Iterating over a list runs no Python code, which would notice Ctrl-C and let other threads run.
 constexpr std::size_t rows_between_pauses = 2048;
 
@@ -38,29 +39,37 @@ py::object object_of(const RowRecords::Part& part) {
     return py::bytes(reinterpret_cast<const char*>(part.bytes->data()), part.bytes->size());
 }
 
+std::size_t size_of(const py::object& part) {
+    if (part.is_none()) return 0;
+    if (PyBytes_CheckExact(part.ptr()))
+        return static_cast<std::size_t>(PyBytes_GET_SIZE(part.ptr()));
+    return py::len_hint(part);  // A serializer may return a text or a buffer.
+}
+
 }  // namespace
 
-RowRecords::RowRecords(const py::iterable& rows, py::object record_of, py::object dump_of,
-                       py::object key_and_time_of, py::object shortcut_for, bool has_key,
-                       py::object key_field, py::object time_field, py::tuple telling_fields)
+RowRecords::RowRecords(const py::iterable& rows, py::object record_of, py::object refuse,
+                       py::object key_and_time_of, py::object fields_for, py::object hook,
+                       bool has_key, py::object key_field, py::object time_field,
+                       py::tuple telling_fields)
     : rows_(py::iter(rows)),
       record_of_(std::move(record_of)),
-      dump_of_(std::move(dump_of)),
+      refuse_(std::move(refuse)),
       key_and_time_of_(std::move(key_and_time_of)),
-      shortcut_for_(std::move(shortcut_for)),
+      fields_for_(std::move(fields_for)),
+      hook_(std::move(hook)),
       key_field_(std::move(key_field)),
       time_field_(std::move(time_field)),
       telling_fields_(std::move(telling_fields)),
       has_key_(has_key),
-      encoder_(shortcut_for_, JsonEncoder::Zones::utc) {}
+      encoder_(hook_, JsonEncoder::Dialect::row) {}
 
 py::object RowRecords::begin_run(std::size_t most) {
     if (!fetch()) return py::none();
     run_headers_ = headers_;
     run_has_times_ = record_.time >= 0;
     run_end_ = count_ + most;
-    lowest_time_ = INT64_MAX;
-    highest_time_ = -1;
+    times_ = {0, INT64_MAX};
     return headers_;
 }
 
@@ -71,10 +80,11 @@ const RowRecords::Encoded* RowRecords::next() {
     if (has_other_headers_ && !(has_only_types(headers_) && has_only_types(run_headers_))) {
         return nullptr;
     }
+    const std::int64_t time = fixed_time_.value_or(record_.time);
+    const bool is_outside = time < times_.first || time >= times_.second;
+    if (time >= 0 && time < INT64_MAX && is_outside) return nullptr;
     if (keys_) record_.key = {.object = next_item(keys_)};
-    record_.time = fixed_time_.value_or(record_.time);
-    lowest_time_ = std::min(lowest_time_, record_.time);
-    highest_time_ = std::max(highest_time_, record_.time);
+    record_.time = time;
     return &record_;
 }
 
@@ -84,9 +94,14 @@ py::tuple RowRecords::take(std::size_t most) {
     py::list times;
     py::list others;
     bool has_others = false;
-    for (const Encoded* record = nullptr; most > 0 && (record = next()) != nullptr; --most) {
-        values.append(object_of(record->value));
-        keys.append(object_of(record->key));
+    for (std::size_t bytes = 0; most > 0 && bytes < most_taken_bytes; --most) {
+        const Encoded* const record = next();
+        if (record == nullptr) break;
+        const py::object value = object_of(record->value);
+        const py::object key = object_of(record->key);
+        bytes += size_of(value) + size_of(key);
+        values.append(value);
+        keys.append(key);
         if (record->time >= 0) times.append(record->time);
         others.append(has_other_headers_ ? headers_ : py::none());
         has_others = has_others || has_other_headers_;
@@ -94,10 +109,6 @@ py::tuple RowRecords::take(std::size_t most) {
     }
     return py::make_tuple(values, keys, times.empty() ? py::object(py::none()) : times,
                           has_others ? py::object(others) : py::none());
-}
-
-py::list RowRecords::time_range() const {
-    return highest_time_ < 0 ? py::list() : py::list(py::make_tuple(lowest_time_, highest_time_));
 }
 
 bool RowRecords::fetch() {
@@ -109,16 +120,14 @@ bool RowRecords::fetch() {
         rows_ = {};
         return false;
     }
-    const py::object content = shortcut_for_.is_none() ? row : content_of(row);
-    const py::object fields = shortcut_for_.is_none() ? py::object() : encoded_fields(content);
+    const py::object fields = fields_for_.is_none() ? py::object() : encode(row);
     const auto known = fields ? headers_by_shape_.find(shape_) : headers_by_shape_.end();
     if (known != headers_by_shape_.end() && find_key_and_time(row.ptr(), fields)) {
         record_.value = {.bytes = as_bytes(encoder_.text())};
         headers_ = known->second;
     } else {
-        ask_python(row.ptr(), content.ptr());
-        // The bytes differ if another thread has changed the row since it was encoded.
-        if (fields && record_.value.object.equal(py::bytes(encoder_.text()))) {
+        ask_python(row.ptr(), fields);
+        if (fields && !shape_.empty()) {
             if (headers_by_shape_.size() == most_shapes) headers_by_shape_.clear();
             headers_by_shape_.emplace(shape_, headers_);
         }
@@ -127,24 +136,39 @@ bool RowRecords::fetch() {
     return true;
 }
 
-py::object RowRecords::content_of(const py::object& row) {
-    if (PyDict_CheckExact(row.ptr())) return row;
-    if (py::object fields = encoder_.fields_of(row.ptr())) return fields;
-    const py::int_ index(count_);
-    return call_python(dump_of_, std::array{index.ptr(), row.ptr()});
+py::object RowRecords::encode(const py::object& row) {
+    const auto refuse = [&](const py::error_already_set& error) {
+        const py::int_ index(count_);
+        call_python(refuse_, std::array{index.ptr(), error.value().ptr()});
+    };
+    try {
+        if (PyDict_CheckExact(row.ptr())) return encode_fields(row);
+        const py::object reader = call_with(fields_for_, py::type::handle_of(row));
+        if (reader.is_none()) return {};
+        const py::object content = content_by(reader, row.ptr());
+        return PyDict_CheckExact(content.ptr()) ? encode_fields(content) : py::object();
+    } catch (const py::builtin_exception& error) {
+        error.set_error();
+        refuse(py::error_already_set());
+        throw;
+    } catch (const py::error_already_set& error) {
+        refuse(error);
+        throw;
+    }
 }
 
-py::object RowRecords::encoded_fields(const py::object& content) {
-    if (!PyDict_CheckExact(content.ptr())) return {};
-    // Other rows than plain ones are copied, so that their keys and values agree whatever other
-    // threads do.
-    const py::object fields = are_plain_ ? content : owned(PyDict_Copy(content.ptr()));
-    shape_.assign(are_plain_ ? 1 : 0, '{');  // The shape of each plain row.
-    if (!encoder_.encode(fields.ptr(), are_plain_ ? nullptr : &shape_)) return {};
-    if (are_plain_ && !encoder_.is_plain()) {
+py::object RowRecords::encode_fields(const py::object& content) {
+    py::object fields = content;
+    if (are_plain_ && encoder_.encode_plain(content.ptr())) {
+        shape_.assign(1, '{');  // The shape of each plain row.
+    } else {
+        // Other rows are copied, so that their keys and values agree whatever other threads do.
         are_plain_ = false;
-        return encoded_fields(content);
+        fields = owned(PyDict_Copy(content.ptr()));
+        shape_.clear();
+        encoder_.encode(fields.ptr(), &shape_);
     }
+    if (shape_.empty()) return fields;
     const auto is_present = [&](py::handle name) { return field_in(fields, name) != nullptr; };
     if (std::any_of(telling_fields_.begin(), telling_fields_.end(), is_present)) {
         Py_ssize_t position = 0;
@@ -195,25 +219,28 @@ bool RowRecords::take_plain_key(PyObject* key) {
     return overflow == 0;
 }
 
-void RowRecords::ask_python(PyObject* row, PyObject* content) {
+void RowRecords::ask_python(PyObject* row, const py::object& fields) {
+    const py::object copy = fields ? owned(PyDict_Copy(fields.ptr())) : py::none();
+    const py::object json = fields ? py::object(py::bytes(encoder_.text())) : py::none();
     const py::int_ index(count_);
-    const py::tuple record = call_python(record_of_, std::array{index.ptr(), row, content});
+    const py::tuple record =
+        call_python(record_of_, std::array{index.ptr(), row, copy.ptr(), json.ptr()});
     record_ = {{.object = record[0]}, {.object = record[1]}, record[2].cast<std::int64_t>()};
     headers_ = record[3];
 }
 
 void bind_row_records(py::module_& module) {
     py::class_<RowRecords>(module, "RowRecords")
-        .def(py::init<const py::iterable&, py::object, py::object, py::object, py::object, bool,
-                      py::object, py::object, py::tuple>(),
-             py::arg("rows"), py::arg("record_of"), py::arg("dump_of"), py::arg("key_and_time_of"),
-             py::arg("shortcut_for"), py::arg("has_key"), py::arg("key_field"),
+        .def(py::init<const py::iterable&, py::object, py::object, py::object, py::object,
+                      py::object, bool, py::object, py::object, py::tuple>(),
+             py::arg("rows"), py::arg("record_of"), py::arg("refuse"), py::arg("key_and_time_of"),
+             py::arg("fields_for"), py::arg("hook"), py::arg("has_key"), py::arg("key_field"),
              py::arg("time_field"), py::arg("telling_fields"))
         .def("begin_run", &RowRecords::begin_run)
         .def("take", &RowRecords::take)
         .def("replace_keys", &RowRecords::replace_keys)
         .def("replace_time", &RowRecords::replace_time)
-        .def("time_range", &RowRecords::time_range)
+        .def("limit_times", &RowRecords::limit_times)
         .def_property_readonly("count", &RowRecords::count);
 }
 

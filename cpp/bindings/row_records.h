@@ -2,9 +2,9 @@
 // of the fields. It takes a row from its iterator only when a record is asked for, so a slow
 // generator holds nothing back.
 //
-// The function `record_of` in Python defines the record of a row. It gets the first row of each
-// shape, for which it returns the headers and gives the warnings, and each row that the encoder
-// refuses. Needs the interpreter lock, and is used by one thread.
+// The function `record_of` in Python gives the key, the time and the headers of the first row of
+// each shape, and the whole record of a row that is no object with fields. Needs the interpreter
+// lock, and is used by one thread.
 #pragma once
 
 #include <pybind11/pybind11.h>
@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "base/bytes.h"
 #include "bindings/json_encoder.h"
@@ -36,9 +37,9 @@ public:
     };
 
     // pabal.tables.chunks has the functions.
-    RowRecords(const pybind11::iterable& rows, pybind11::object record_of, pybind11::object dump_of,
-               pybind11::object key_and_time_of, pybind11::object shortcut_for, bool has_key,
-               pybind11::object key_field, pybind11::object time_field,
+    RowRecords(const pybind11::iterable& rows, pybind11::object record_of, pybind11::object refuse,
+               pybind11::object key_and_time_of, pybind11::object fields_for, pybind11::object hook,
+               bool has_key, pybind11::object key_field, pybind11::object time_field,
                pybind11::tuple telling_fields);
 
     // Begins a run of at most `most` records, and returns its headers; None after the last row.
@@ -52,37 +53,36 @@ public:
     // Returns the headers of the record that `next` has returned, unless they are those of the run.
     pybind11::handle other_headers() const { return has_other_headers_ ? headers_.ptr() : nullptr; }
     // Returns lists with the next values, keys, times and `other_headers`. Each of the last two is
-    // None if no record has any.
+    // None if no record has any. The lists end early if they hold many bytes.
     pybind11::tuple take(std::size_t most);
 
     // From now on, each record gets the iterator's next key, or this time.
     void replace_keys(pybind11::iterator keys) { keys_ = std::move(keys); }
-    void replace_time(std::int64_t time) { fixed_time_ = lowest_time_ = highest_time_ = time; }
+    void replace_time(std::int64_t time) { fixed_time_ = time; }
+    // Ends this run before a record whose time is not in this range.
+    void limit_times(std::int64_t start, std::int64_t stop) { times_ = {start, stop}; }
 
     // Returns how many records were taken in all runs.
     std::size_t count() const { return count_; }
-    // Returns the lowest and the highest time that was taken in this run; empty without times.
-    pybind11::list time_range() const;
 
 private:
     // Encodes the next row, unless one is pending. Returns false if there is none.
     bool fetch();
-    // Returns the fields of a dataclass, the dump of a model, or else the row. A dump may have side
-    // effects, so this is called once for each row.
-    pybind11::object content_of(const pybind11::object& row);
-    // Returns the dict whose JSON and shape were just written; null if the row is refused.
-    pybind11::object encoded_fields(const pybind11::object& content);
+    // Writes the JSON and the shape of a row, and returns its fields; null if it has none.
+    pybind11::object encode(const pybind11::object& row);
+    pybind11::object encode_fields(const pybind11::object& content);
     // Returns false if a field is missing.
     bool find_key_and_time(PyObject* row, const pybind11::object& fields);
     bool take_plain_key(PyObject* key);
-    void ask_python(PyObject* row, PyObject* content);
+    void ask_python(PyObject* row, const pybind11::object& fields);
 
     pybind11::object rows_;  // Null after the last row.
     pybind11::object record_of_;
-    pybind11::object dump_of_;
+    pybind11::object refuse_;
     pybind11::object key_and_time_of_;
-    pybind11::object shortcut_for_;  // None if the values have a serializer.
-    pybind11::object key_field_;     // None unless the key is one field, without a serializer.
+    pybind11::object fields_for_;  // None if the values have a serializer.
+    pybind11::object hook_;
+    pybind11::object key_field_;  // None unless the key is one field, without a serializer.
     pybind11::object time_field_;
     pybind11::tuple telling_fields_;  // If a row has one, all its names are a part of its shape.
     bool has_key_ = false;
@@ -105,8 +105,7 @@ private:
     pybind11::object run_headers_;
     bool run_has_times_ = false;
     std::size_t run_end_ = 0;  // A value of `count_`.
-    std::int64_t lowest_time_ = 0;
-    std::int64_t highest_time_ = -1;
+    std::pair<std::int64_t, std::int64_t> times_;
 };
 
 }  // namespace pabal::bindings

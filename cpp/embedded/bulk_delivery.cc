@@ -19,6 +19,23 @@ void BulkDelivery::add(const std::shared_ptr<client::Delivery>& delivery, std::u
     }
     run->count += count;
     size_ += count;
+    for (; keeps_order_ && count > 0; --count)
+        order_.push_back(static_cast<std::uint32_t>(latest - 1));
+}
+
+std::vector<std::pair<std::size_t, ErrorCode>> BulkDelivery::unacknowledged() const {
+    std::vector<std::pair<std::size_t, ErrorCode>> found;
+    std::vector<std::uint32_t> seen(runs_.size());
+    for (std::size_t position = 0; position < order_.size(); ++position) {
+        const Run& run = runs_[order_[position]];
+        const std::uint32_t index = run.first + seen[order_[position]]++;
+        if (!run.delivery->done.load(std::memory_order_acquire)) {
+            found.emplace_back(position, ErrorCode::none);
+        } else if (const auto& error = run.delivery->outcome(index).error) {
+            found.emplace_back(position, error->code);
+        }
+    }
+    return found;
 }
 
 BulkDelivery BulkDelivery::joined(const BulkDelivery& other) const {

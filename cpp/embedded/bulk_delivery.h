@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/exported.h"
@@ -24,6 +25,12 @@ public:
         std::uint32_t count = 0;
         std::size_t position = 0;  // How many records were added before its first one.
     };
+
+    // From now on, `add` also notes the order of the records, which takes four bytes for each.
+    void keep_order() { keeps_order_ = true; }
+    // Returns the position and the error of each such record that has no acknowledgement, in their
+    // order. The error of one that is still under way is `none`. Not after `forget_if`.
+    std::vector<std::pair<std::size_t, ErrorCode>> unacknowledged() const;
 
     // Adds `count` records, from this index in `delivery` on.
     void add(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t index,
@@ -52,6 +59,8 @@ private:
     std::vector<Run> runs_;
     std::vector<std::size_t> latest_;  // By partition: the position of its last run plus one.
     std::size_t size_ = 0;
+    bool keeps_order_ = false;
+    std::vector<std::uint32_t> order_;  // For each record, the position of its run.
 };
 
 }  // namespace pabal::embedded

@@ -6,9 +6,9 @@ import _thread
 import threading
 import warnings
 import weakref
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from contextvars import Context
 from datetime import datetime
 from functools import partial
@@ -22,7 +22,6 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.frame_values import column_items
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
-from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.read_only import check_may_change
 from pabal._base.real_time import monotonic
@@ -78,6 +77,7 @@ class Producer(Connected):
     key_serializer, value_serializer : str or callable, optional
         Convert keys and values to bytes; see `pabal.serializers`. Without a serializer, pass bytes,
         str (sent as UTF-8), a buffer or None. A value may also be a dict, which is sent as JSON.
+        Any other key, such as a number, gets the bytes that `Topic.write` gives it.
     partitioner : str or callable, optional
         Chooses the partition if `send` does not name one. The default, ``"sticky"``, hashes keys
         like the Java client (murmur2), and sends records without a key to one partition for a
@@ -209,6 +209,7 @@ class Producer(Connected):
             The record's value and key. With a serializer, pass any object that it accepts. A value
             of None is a tombstone. If the value or its serializer's result is a dict, it is sent
             as JSON. It may hold a `UUID`, a `Decimal` and the like, as a row of `Topic.write` may.
+            A key may also be a number or the like: 7 is sent as ``b"7"``.
         partition : int, optional
             The partition to send to. By default, the partitioner chooses it.
         timestamp : datetime or int, optional
@@ -308,13 +309,7 @@ class Producer(Connected):
             headers = items(headers.items() if isinstance(headers, Mapping) else headers, "headers")
         if isinstance(partition, list):
             raise TypeError("partition must be an integer, not list")
-        chosen: int | list[int] | None = partition
-        if self._partitioner is not None and partition is None:
-            count = self._core.partitions(topic)
-            chosen = [
-                self._chosen(topic, key, value, count)
-                for key, value in zip(all_keys or [None] * len(all_values), all_values, strict=True)
-            ]
+        chosen = partitions_of(self, topic, all_keys, all_values, partition)
         send = partial(self._core.send_many, topic, all_values, all_keys, chosen, times)
         if self._spans is None:
             return send(headers=headers)
@@ -334,10 +329,10 @@ class Producer(Connected):
             Any object with ``__arrow_c_stream__`` or ``__arrow_c_array__``. Each row becomes a
             record. The columns ``value`` and ``key`` hold text or bytes, and may be categorical.
             The columns ``timestamp`` and ``headers`` have the types that
-            `pabal.Consumer.poll_arrow` returns. Other columns cause a `RuntimeWarning`; to send
+            `pabal.Consumer.poll_arrow` returns. Other columns are refused; to send
             whole rows, use `pabal.Topic.write`. An array is sent as the records' values.
             A null value is a tombstone, but a row that is itself null is refused.
-            Serializers are not applied. A callable partitioner is ignored, with a warning.
+            Serializers are not applied.
         partition : int, optional
             The partition of all records.
 
@@ -359,10 +354,8 @@ class Producer(Connected):
             raise TypeError(f"data must have __arrow_c_stream__, which {type(data).__name__} lacks")
         topic = text(topic, "topic")
         if self._partitioner is not None and partition is None:
-            warn(
-                "send_arrow() does not call the producer's partitioner, and hashes keys with "
-                "murmur2; use send_many(), or a partitioner by name"
-            )
+            choose = partial(self._chosen, topic, partitions=self._core.partitions(topic))
+            return self._core.send_arrow(topic, data, choose)
         return self._core.send_arrow(topic, data, partition)
 
     def transaction(self, timeout: Duration = 60.0) -> Transaction:
@@ -795,6 +788,31 @@ class ProducerSteps:
 def core_of(producer: Producer) -> _core.Producer:
     """Return the native part of a producer, on which other parts of pabal build."""
     return producer._core
+
+
+def partitions_of(
+    producer: Producer,
+    topic: str,
+    keys: Sequence[object] | None,
+    values: Sequence[object],
+    partition: int | None,
+) -> int | list[int] | None:
+    """Return the partition of each record if a callable chooses it, and otherwise ``partition``."""
+    if producer._partitioner is None or partition is not None:
+        return partition
+    count = producer._core.partitions(topic)
+    pairs = zip(keys or [None] * len(values), values, strict=True)
+    return [producer._chosen(topic, key, value, count) for key, value in pairs]
+
+
+@contextmanager
+def traced(producer: Producer, topic: str, count: int, headers: Headers) -> Iterator[object]:
+    """Yield the headers for records that are sent together, within their span if there is one."""
+    if producer._spans is None:
+        yield headers
+        return
+    with producer._spans.sending_many(topic, count, headers) as span:
+        yield span.headers
 
 
 class Transaction(Connected):

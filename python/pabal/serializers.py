@@ -16,19 +16,16 @@ b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
 
 from __future__ import annotations
 
-import dataclasses
 import json
-import math
 import struct
-from collections.abc import Callable, Mapping
-from datetime import date, time
+from collections.abc import Callable
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Literal
 
 from pabal import _core
 from pabal._base.arguments import InvalidTextError
-from pabal._base.frame_values import is_missing, python_value
-from pabal._base.object_contents import content_of
+from pabal._base.frame_values import python_value
+from pabal._base.json_writing import STRICT
 
 if TYPE_CHECKING:
     import uuid
@@ -59,9 +56,7 @@ Serializer = Callable[[Any], "bytes | None"]
 Deserializer = Callable[[bytes], object]
 Format = Literal["json", "string", "bytes", "short", "integer", "long", "double", "uuid"]
 
-_encode_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 _parse_json = _core.with_json_shortcut(json.loads)
-_BINARY = (bytes, bytearray, memoryview)
 
 
 class RegistryUnavailableError(ConnectionError):
@@ -275,91 +270,7 @@ def json_serializer(data: object) -> bytes | None:
     Traceback (most recent call last):
     ValueError: $.cups[1] is inf, which JSON cannot express; replace it with None or a str
     """
-    return None if data is None else _core.json_bytes(data) or _json_bytes(data)
-
-
-def dict_bytes(data: object) -> bytes:
-    """Return what a producer sends for a dict that the core's encoder has refused.
-
-    Examples
-    --------
-    >>> dict_bytes({"photo": b"1"})
-    b'{"photo":"MQ=="}'
-    """
-    return _json_bytes(data, takes_bytes=True)
-
-
-def _json_bytes(data: object, *, takes_bytes: bool = False) -> bytes:
-    try:
-        text = _encode_json(data)
-    except (TypeError, ValueError):
-        text = None
-    if text is None:
-        from pabal._base.json_writing import to_json  # It imports decimal and uuid.
-
-        text = to_json(json_value(data, takes_bytes=takes_bytes))
-    return text.encode()
-
-
-def json_value(data: object, *, takes_bytes: bool = False) -> object:
-    """Return ``data`` in the types of JSON, as `json_serializer` writes it."""
-    try:
-        return _json_value(data, "$", takes_bytes)
-    except RecursionError:
-        raise ValueError("the value contains itself, or is nested too deeply") from None
-
-
-def _json_value(data: Any, path: str, takes_bytes: bool) -> object:
-    if isinstance(data, str | int):
-        return data
-    value = python_value(data)
-    if is_missing(value):
-        return None
-    if isinstance(value, float) and math.isinf(value):
-        raise ValueError(
-            f"{path} is {value}, which JSON cannot express; replace it with None or a str"
-        )
-    if isinstance(value, str | int | float):
-        return float.__float__(value) if isinstance(value, float) else value
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    if isinstance(value, Mapping):
-        return {
-            _json_key(key): _json_value(item, f"{path}.{key}", takes_bytes)
-            for key, item in value.items()
-        }
-    if isinstance(value, list | tuple):
-        return [_json_value(item, f"{path}[{at}]", takes_bytes) for at, item in enumerate(value)]
-    if isinstance(value, date | time):
-        return value.isoformat()
-    return _as_in_a_row(value, path, takes_bytes)
-
-
-def _as_in_a_row(value: object, path: str, takes_bytes: bool) -> object:
-    """Return a value of any other type as `pabal.Topic.write` spells it."""
-    from pabal._base.json_writing import spelled  # It imports decimal and uuid.
-
-    def refuse(_: object) -> object:
-        raise TypeError(
-            f"{path} has the type {type(value).__name__}, which is not JSON serializable; convert "
-            "it to a str or a number"
-        )
-
-    if isinstance(value, type) or (isinstance(value, _BINARY) and not takes_bytes):
-        return refuse(value)
-    try:
-        content = content_of(value)
-    except ValueError as error:
-        raise ValueError(f"{path} cannot be written: {error}") from error
-    if type(content) is type(value):
-        return spelled(value, refuse)
-    return _json_value(content, path, takes_bytes)
-
-
-def _json_key(key: object) -> object:
-    key = python_value(key)
-    # Keys are written as strings, so "NaN" is valid there.
-    return json.dumps(key) if isinstance(key, float) else key
+    return None if data is None else _core.json_bytes(data, STRICT)
 
 
 def json_deserializer(data: bytes) -> object:

@@ -105,12 +105,13 @@ def test_an_index_outside_its_dictionary_is_refused(
         sent(pabal_cluster, pabal_topic, pa.DictionaryArray.from_arrays([1], ["a"], safe=False))
 
 
-def test_a_callable_partitioner_is_not_ignored_silently(
+def test_a_callable_partitioner_is_obeyed(
     pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic
 ) -> None:
-    producer = pabal_cluster.producer(partitioner=lambda *_: 0)
-    with producer, pytest.warns(RuntimeWarning, match="partitioner"):
-        producer.send_arrow(pabal_topic.name, pa.array([b"tea"]))
+    pabal_topic.add_partitions(4)
+    with pabal_cluster.producer(partitioner=lambda _, key, value, n: len(value) % n) as producer:
+        producer.send_arrow(pabal_topic.name, pa.array([b"tea", b"mate", b"t"])).result()
+    assert {row.value: row.partition for row in pabal_topic} == {"tea": 3, "mate": 0, "t": 1}
 
 
 def test_results_print_with_public_names(

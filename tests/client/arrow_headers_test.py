@@ -26,8 +26,7 @@ def test_a_copy_keeps_its_headers(cluster: pabal.Cluster) -> None:
 def test_other_columns_are_named(cluster: pabal.Cluster) -> None:
     frame = pl.DataFrame({"sensor": ["door"], "partition": [1], "value": ["open"]})
     with cluster.producer() as producer:
-        with pytest.warns(RuntimeWarning, match=r"sensor, partition; Topic\.write") as said:
+        with pytest.raises(TypeError, match=r"sensor, partition; .*Topic\.write"):
             producer.send_arrow("readings", frame)
-        assert said[0].filename == __file__
         with pytest.raises(TypeError, match=r"Topic\.write"):
             producer.send_arrow("readings", frame.drop("value"))

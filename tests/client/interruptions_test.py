@@ -419,7 +419,7 @@ def test_an_interrupted_write_does_not_deny_its_rows(cluster, alarm, caplog):
         pytest.raises(TimeLimitError),
     ):
         topic.write(["tea"], client_id="till")
-    assert "may have written rows" in caplog.text
+    assert "(after 1 row had been sent); every sent row has arrived" in caplog.text
     assert topic.read().values == ["tea"]
 
 

@@ -358,7 +358,7 @@ def test_a_dict_is_sent_as_json(cluster: pabal.Cluster) -> None:
             assert producer.send(topic, {"차": 1}).get(timeout=20).partition == 0
             producer.send_many(topic, [{"차": 2}])
             with pytest.raises(TypeError, match="a key must be bytes"):
-                producer.send(topic, b"", key={"id": 1})
+                producer.send(topic, b"", key={"id"})
             with pytest.raises(ValueError, match=r"\$\.cups is inf"):
                 producer.send(topic, {"cups": float("inf")})
     with cluster.producer() as producer, pytest.raises(ValueError, match=r"is inf.*index 1"):
@@ -367,11 +367,10 @@ def test_a_dict_is_sent_as_json(cluster: pabal.Cluster) -> None:
 
 
 @pytest.mark.parametrize("number", [3, 3.5, numpy.int64(3), numpy.float32(3), numpy.array(3)])
-def test_numbers_are_refused_whatever_library_they_are_from(servers: str, number: Any) -> None:
+def test_numbers_are_no_values_whatever_library_they_are_from(servers: str, number: Any) -> None:
     with pabal.Producer(servers) as producer:
-        for field in ("key", "value"):
-            with pytest.raises(TypeError, match=f"{field} must be bytes, str, a buffer or None"):
-                producer.send("orders", **{field: number})
+        with pytest.raises(TypeError, match="value must be bytes, str, a buffer or None"):
+            producer.send("orders", number)
         with pytest.raises(TypeError, match="value must be bytes"):
             producer.send_many("orders", numpy.array([1, 2, 3]))
 
@@ -425,7 +424,7 @@ def test_arguments_are_checked(cluster: pabal.Cluster) -> None:
                 producer.send(topic, b"", **given)  # type: ignore[arg-type]
         for bad in (
             lambda: producer.send(topic, 5),
-            lambda: producer.send(topic, b"", key=1.5),
+            lambda: producer.send(topic, b"", key={1.5}),
             lambda: producer.send(topic, b"", headers=[("a",)]),
             lambda: producer.send(topic, b"", headers=5),
             lambda: producer.send(b"topic", b""),
@@ -589,16 +588,14 @@ def test_arrow_tables_and_frames_are_sent(cluster: pabal.Cluster) -> None:
     table = pyarrow.table(
         {
             "value": pyarrow.chunked_array([[b"zero", None], [b"", long.encode()]]),
-            "unused": [1, 2, 3, 4],
             "key": pyarrow.array(["k", None, long, ""], pyarrow.large_string()),
             "timestamp": pyarrow.array([1_000_000, 2_000_000, None, 3_999_999], "timestamp[ns]"),
         }
     )
     view = pyarrow.chunked_array([["short", long, None]], pyarrow.string_view())
     with cluster.producer() as producer:
-        with pytest.warns(RuntimeWarning, match="unused"):
-            assert producer.send_arrow(topic, table).result(20) == 4
-            assert producer.send_arrow(topic, table.slice(2, 2), partition=0).result(20) == 2
+        assert producer.send_arrow(topic, table).result(20) == 4
+        assert producer.send_arrow(topic, table.slice(2, 2), partition=0).result(20) == 2
         assert producer.send_arrow(topic, view).result(20) == 3
         for wrong in (pyarrow.table({"a": [b""]}), pyarrow.table({"value": [1]})):
             with pytest.raises(TypeError, match="column"):

@@ -13,9 +13,9 @@ import pytest
 
 import pabal
 from pabal import explore
+from pabal._base.key_bytes import key_bytes
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.labels import distinct_labels
-from pabal.tables.encoding import key_bytes
 
 COUNT = 11
 pytestmark = pytest.mark.pabal_topic(partitions=COUNT)
@@ -84,10 +84,10 @@ def test_counts_and_times_of_other_libraries() -> None:
         assert explore.spread(keys, 997).counts == expected
 
 
-def test_a_tuple_without_names_gets_a_warning(pabal_topic: pabal.Topic) -> None:
-    with pytest.warns(RuntimeWarning, match="names of the columns") as caught:
-        assert explore.partition_for(("x", 1), COUNT) == pabal_topic.partition_for(("x", 1))
-    assert len(caught) == 2
+def test_a_tuple_without_names_is_refused_for_a_topic(pabal_topic: pabal.Topic) -> None:
+    with pytest.raises(ValueError, match="names of the columns"):
+        pabal_topic.partition_for(("x", 1))
+    assert explore.partition_for(("x", 1), COUNT) == pabal_topic.partition_for(["x", 1])
 
 
 @pytest.mark.parametrize(

@@ -59,9 +59,10 @@ def test_a_limit_does_not_count_skipped_records(topic: Topic) -> None:
         assert topic.to_polars(limit=2, on_error="skip")["n"].to_list() == [1, 2]
 
 
-def test_a_dropped_index_is_a_warning(topic: Topic) -> None:
-    with pytest.warns(RuntimeWarning, match="index is not written"):
-        topic.write(pd.DataFrame({"n": [1, 2]}, index=[101, 205]))
+@pytest.mark.filterwarnings("error")
+def test_an_index_without_a_name_is_no_data(topic: Topic) -> None:
+    topic.write(pd.DataFrame({"n": [1, 2]}, index=[101, 205]))
+    assert topic.read().values == [{"n": 1}, {"n": 2}]
 
 
 def test_a_record_array_keeps_its_names(topic: Topic) -> None:

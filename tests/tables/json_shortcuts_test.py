@@ -1,16 +1,17 @@
-"""The core's shortcuts for JSON give what the code in Python gives, which is the oracle here."""
+"""The core writes and reads JSON as Python does, and its caches change no record."""
 
 import contextlib
 import dataclasses
 import gc
 import json
+import math
 import random
 import sys
 import threading
 import uuid
 import warnings
 from collections.abc import Iterable
-from datetime import date, datetime, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Annotated
 
@@ -18,6 +19,7 @@ import pydantic
 import pytest
 
 from pabal import _core, serializers
+from pabal._base.json_writing import number_of, to_json
 from pabal.rows.layout import layout_of
 from pabal.tables import chunks
 from pabal.tables.decoding import RowDecoder
@@ -34,14 +36,15 @@ def outcome(call, *arguments):
         try:
             result = call(*arguments)
         except (TypeError, ValueError, OverflowError, AttributeError, RecursionError) as error:
-            # Where the recursion ends depends on the depth of the caller.
-            result = type(error), str(error).partition("recursion")[0]
+            # A row may have several faults, which need not be found in the same order.
+            place, is_of_row, _ = str(error).partition(" to orders: ")
+            result = None if is_of_row else type(error), place
     return result, sorted({str(warning.message) for warning in seen})
 
 
 def records_by_python(rows, options):
     recipe = chunks.Recipe("orders", **options)
-    return [chunks._record(recipe, index, row, row) for index, row in enumerate(rows)]
+    return [chunks._record(recipe, index, row, None, None) for index, row in enumerate(rows)]
 
 
 def records_by_core(rows, options):
@@ -74,12 +77,46 @@ def test_rows_become_the_same_records(seed):
 
 
 @pytest.mark.parametrize("seed", seeds(2, of=40, first=SEED))
-def test_the_serializer_writes_the_same_bytes(seed):
-    dice, taken = random.Random(seed), 0
-    for row in (row for _ in range(150) for row in random_rows.rows(dice, 10) if row is not None):
-        taken += _core.json_bytes(row) is not None
-        assert outcome(serializers.json_serializer, row) == outcome(serializers._json_bytes, row)
-    assert taken > 750
+def test_plain_values_are_written_as_by_pythons_encoder(seed):
+    dice = random.Random(seed)
+    for _ in range(1500):
+        row = {random_rows.text(dice): [make(dice)] for make in random_rows.PLAIN}
+        expected = json.dumps(row, ensure_ascii=False, separators=(",", ":"))
+        assert serializers.json_serializer(row).decode() == to_json(row) == expected
+
+
+SEOUL = datetime(2027, 1, 5, 9, tzinfo=timezone(timedelta(hours=9)))
+
+
+@pytest.mark.parametrize(
+    ("value", "sent", "written", "in_a_change"),
+    [
+        (SEOUL, '"2027-01-05T09:00:00+09:00"', '"2027-01-05T00:00:00Z"', '"2027-01-05T00:00:00Z"'),
+        (random_rows.Pair(1, 2), "[1,2]", '{"id":1,"at":2}', "[1,2]"),
+        (math.inf, ValueError, '"Infinity"', '"Infinity"'),
+        (math.nan, "null", "null", '"NaN"'),
+        (number_of("9.50"), "9.5", "9.50", "9.50"),
+        (random_rows.Labelled.TEA, '"tea"', '"TEA"', '"tea"'),
+        (random_rows.Size.SINCE, '"2026-01-01"', '"2026-01-01"', TypeError),
+        (b"1", *['"MQ=="'] * 3),
+        (timedelta(seconds=1.5), *["1.5"] * 3),
+        (Decimal("1E+3"), *['"1000"'] * 3),
+        ({None: 1, 2.5: 2, date.min: 3}, *['{"null":1,"2.5":2,"0001-01-01":3}'] * 3),
+        ({1}, *[TypeError] * 3),
+    ],
+)
+def test_each_writer_keeps_its_spelling(value, sent, written, in_a_change):
+    writers = [
+        lambda row: _core.bytes_of(row, "value").decode(),
+        lambda row: records_by_core([row, row], {})[1][0].decode(),
+        to_json,
+    ]
+    for write, expected in zip(writers, [sent, written, in_a_change], strict=True):
+        if isinstance(expected, str):
+            assert write({"a": value}) == f'{{"a":{expected}}}'
+        else:
+            with pytest.raises(expected):
+                write({"a": value})
 
 
 @pytest.mark.parametrize("seed", seeds(2, of=100, first=SEED))
@@ -145,7 +182,6 @@ def test_lists_and_iterators_store_the_same(cluster, seed):
     ],
     ids=lambda row: type(row).__name__,
 )
-@pytest.mark.filterwarnings("ignore:the row at index 0 has NaN")
 def test_python_sees_only_the_first_row_of_a_usual_shape(row, monkeypatch):
     seen, record = [], chunks._record
     monkeypatch.setattr(chunks, "_record", lambda *given: seen.append(given) or record(*given))
@@ -197,7 +233,11 @@ def test_a_model_is_dumped_once(other):
         return [Lazy(items=[1, 2], other=other), {"in": Lazy(items=[3], other=1), "other": other}]
 
     written = [value for value, *_ in records_by_core(rows() + rows(), {})]
-    for first, second in (written[:2], written[2:], map(serializers.dict_bytes, rows())):
+    sent = [
+        serializers.json_serializer(rows()[0].model_dump(mode="json")),
+        _core.bytes_of(rows()[1], "value"),
+    ]
+    for first, second in (written[:2], written[2:], sent):
         assert (json.loads(first)["items"], json.loads(second)["in"]["items"]) == ([1, 2], [3])
 
 
@@ -241,7 +281,8 @@ def test_a_row_that_changes_itself_while_it_is_written_does_no_harm():
 
     items = [Clearing(), "x" * 100]
     inner = {"a": items, "b": "y" * 100}
-    assert json.loads(serializers.json_serializer({"inner": inner})) == {"inner": {}}
+    with pytest.raises(RuntimeError, match="changed size"):
+        serializers.json_serializer({"inner": inner})
 
 
 @pytest.mark.parametrize("other", [1, random_rows.Size.SINCE], ids=["plain", "enum"])

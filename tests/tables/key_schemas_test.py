@@ -50,11 +50,10 @@ def test_a_single_decimal_is_compared_whatever_its_scale(topic):
     assert topic.read(**LATEST).values == [{"n": 1}, {"n": 2}]
 
 
-def test_equal_keys_of_two_tables_stay_apart(topic, caplog):
+def test_equal_keys_of_two_tables_stay_apart(topic):
     keys = [key(1, table="east"), key(1, table="west"), key(1, "int64", table="west")]
     topic.write([change(n=n) for n in range(3)], keys=keys)
     assert topic.read(**LATEST).values == [{"n": 0}, {"n": 2}]
-    assert "different schemas: east.Key and west.Key" in caplog.text
 
 
 def test_a_key_that_only_looks_like_an_envelope_counts_as_a_whole(topic, caplog):

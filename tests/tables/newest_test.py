@@ -7,6 +7,7 @@ from decimal import Decimal
 import pytest
 
 from pabal import Cluster, Topic
+from pabal.errors import PabalError
 from pabal.schemas import AvroSerializer
 from pabal.streams import col
 
@@ -46,8 +47,10 @@ def test_decimals_are_equal_whatever_their_scale(topic: Topic) -> None:
 def test_keys_that_only_look_alike_stay_apart(topic: Topic) -> None:
     keys = ["1.1", "1.10", "1", '"1"', '{"user":1}', '{"order":1}', "[1]", "{", b"\0\1", "{}"]
     topic.write(range(len(keys)), keys=keys)
-    with pytest.warns(RuntimeWarning, match="name different fields"):
-        assert topic.read(latest=True).keys == keys
+    with pytest.raises(PabalError, match="name different fields"):
+        topic.read(latest=True)
+    assert topic.count(latest=True, key_deserializer="bytes") == len(keys)
+    assert topic.read(latest=True, until=5).keys == ["1.1", "1.10", '"1"', '{"user":1}']
     assert topic.read(key=1.1).keys == ["1.1"]
 
 
@@ -124,6 +127,6 @@ def test_a_program_agrees_or_warns(
     program.table(topic.name).select(col("n").sum()).to("sum")
     program.run(until="end")
     assert cluster.topic("sum").read(latest=True).values == [{"n": 2}]
-    topic.write([{"n": 3}], keys=[{"id": 1}])
+    topic.write([{"n": 3}], keys=['{"id":1}'])
     cluster.streams("mixed").table(topic.name)
     assert "two rows for one key" in caplog.text

@@ -1,12 +1,17 @@
 """`Topic.write` sends the rows of an iterator as they come."""
 
 import itertools
+import random
 import weakref
 from datetime import date, datetime, timezone
 
+import polars as pl
 import pytest
 
 from pabal import errors
+from pabal.tables.chunks import Recipe
+from pabal.tables.writing import chunks_of
+from support.seed import SEED
 
 WAYS = {
     "plain": {},
@@ -71,18 +76,63 @@ def test_a_record_that_is_too_large_names_its_index(topic, day):
 
 def test_a_refusal_of_the_brokers_ends_a_slow_stream(cluster):
     topic = cluster.create_topic("orders", 1, config={"max.message.bytes": 200}, replace=True)
+    taken = []
 
     def rows():
-        yield {"text": "small"}
-        topic.wait_for(1)
-        yield {"text": "x" * 500}
         for n in itertools.count():
             assert n < 5000
-            topic.offsets()
-            yield {"text": "small"}
+            taken.append(n)
+            yield {"n": n, "text": "x" * 500 * (n == 1)}
+            topic.wait_for(1)
 
-    with pytest.raises(errors.MessageTooLargeError):
+    with pytest.raises(errors.MessageTooLargeError, match=r"refused row at index 1$") as raised:
         topic.write(rows())
+    taken.remove(1)
+    assert [*itertools.chain(*raised.value.arrived)] == [row["n"] for row in topic] == taken
+
+
+@pytest.mark.parametrize("given", [list, iter, pl.DataFrame])
+@pytest.mark.parametrize("partitioner", ["java", "round_robin"])
+def test_a_failed_write_names_exactly_the_rows_that_have_arrived(cluster, given, partitioner):
+    topic = cluster.create_topic("orders", 3, config={"max.message.bytes": 900}, replace=True)
+    large = set(random.Random(SEED).sample(range(300), 7))
+    rows = [{"n": n, "text": "x" * 1000 * (n in large)} for n in range(300)]
+    with pytest.raises(errors.MessageTooLargeError, match=rf"at index {min(large)}\b") as raised:
+        topic.write(given(rows), key="n", partitioner=partitioner, batch_size=500)
+    assert [*itertools.chain(*raised.value.arrived)] == sorted(row["n"] for row in topic)
+
+
+@pytest.mark.parametrize("given", [list, iter])
+def test_a_missing_partition_names_its_row(topic, given):
+    def choose(_topic, key, _value, _count):
+        return 3 if key == b"5" else 0
+
+    with pytest.raises(ValueError, match=r"at index 5; .*after 5 rows") as raised:
+        topic.write(given([{"n": n} for n in range(9)]), key="n", partitioner=choose)
+    assert (raised.value.arrived, len(topic)) == ([range(5)], 5)
+
+
+def test_a_row_without_an_answer_may_have_arrived(cluster, topic):
+    settings = {"delivery_timeout_ms": 300, "request_timeout_ms": 200, "client_id": "till"}
+    with (
+        cluster.delay_response("Produce", 1),
+        pytest.raises(errors.KafkaError, match="perhaps the unacknowledged rows at index 0-1"),
+    ):
+        topic.write(["tea", "mate"], **settings)
+
+
+def test_an_empty_stream_does_not_collect_endless_keys(topic):
+    keys = itertools.count()
+    with pytest.raises(ValueError, match="too many keys for 0 rows"):
+        topic.write(iter([]), keys=keys)
+    assert next(keys) == 1
+
+
+@pytest.mark.parametrize("given", [list, pl.DataFrame])
+def test_large_values_come_in_chunks_of_bounded_size(given):
+    made = chunks_of(given([{"text": "x" * 500_000}] * 80), Recipe("orders"), {})
+    sizes = [sum(map(len, chunk.values)) for chunk in made]
+    assert max(sizes) < 18 << 20 < 40_000_000 < sum(sizes)
 
 
 def test_keys_are_paired_as_the_rows_come(topic):
@@ -101,9 +151,6 @@ def test_times_come_from_the_rows_or_the_caller(topic):
     topic.write(({"at": n} for n in range(3)), time="at")
     topic.write(({"at": n} for n in range(2)), time=datetime.fromtimestamp(1, timezone.utc))
     assert sorted(row.timestamp for row in topic) == [0, 1, 2, 1000, 1000]
-    topic.write(({"at": at} for at in (1_800_000_000, 1_700_000_000_000)), time="at")
-    with pytest.warns(RuntimeWarning, match="seems to count seconds"):
-        topic.write(({"at": 1_800_000_000 + n} for n in range(3)), time="at")
 
 
 def test_a_transaction_still_writes_all_rows_or_none(topic):

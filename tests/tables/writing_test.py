@@ -37,8 +37,7 @@ def test_a_series_has_its_labels_as_keys(topic: Topic) -> None:
     topic.write(SALES.groupby("city")["cups"].sum())
     topic.write(SALES.groupby(["city", "till"])["cups"].sum().head(1))
     topic.write(SALES["cups"].head(1))
-    with pytest.warns(RuntimeWarning, match="index of the series is not written"):
-        topic.write(SALES["cups"].tail(1))
+    topic.write(SALES["cups"].tail(1))
     assert topic.read().keys == ["Lima", "Oslo", '{"city":"Lima","till":2}', None, None]
     assert topic.read().values == [5, 3, 5, 1, 5]
 
@@ -74,11 +73,6 @@ def test_a_sum_of_duckdb_is_a_number(topic: Topic) -> None:
     assert topic.read().values == [{"small": 6, "large": str(2**64)}]
 
 
-def test_timestamps_in_seconds_are_noticed(topic: Topic) -> None:
-    with pytest.warns(RuntimeWarning, match="field at seems to count seconds"):
-        assert topic.write([{"at": 1_700_000_000}], time="at") == 1
-
-
 def test_a_write_only_writes(
     cluster: Cluster, wide: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -89,14 +83,6 @@ def test_a_write_only_writes(
     assert len({tuple(row.headers) for row in wide}) == 1
 
 
-@pytest.mark.parametrize(("other", "is_padded"), [("2.25", False), ("12345.678", True)])
-def test_a_decimal_key_that_pandas_pads_causes_a_warning(
-    topic: Topic, caplog: pytest.LogCaptureFixture, other: str, is_padded: bool
-) -> None:
-    frame = pd.DataFrame({"code": [Decimal("1.10"), Decimal(other), None]})
-    topic.write(frame, key="code")
-    assert ("the key 1.10 in column 'code' is written as 1.100" in caplog.text) == is_padded
-    assert ("1.100" in topic.read().keys) == is_padded
-
-    topic.write(frame.dropna().astype(str), key="code")
-    assert "1.10" in topic.read().keys
+def test_a_decimal_key_of_pandas_does_not_depend_on_the_other_rows(topic: Topic) -> None:
+    topic.write(pd.DataFrame({"code": [Decimal("1.10"), Decimal("12345.678"), None]}), key="code")
+    assert topic.read().keys == ["1.10", "12345.678", None]

@@ -1,16 +1,19 @@
 // Finds the newest record of each key. Within a partition, that is the record with the highest
 // offset. After partitions were added to a topic, a key can be in several partitions. Its last
-// record in each of them is then compared by timestamp.
+// record in each of them is then compared by its place, if the topic's growth explains that, and
+// otherwise by timestamp.
 #include <pybind11/stl.h>
 
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <compare>
 #include <cstring>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "bindings/bind.h"
@@ -19,6 +22,7 @@
 #include "bindings/streams/descriptions.h"
 #include "bindings/streams/key_value.h"
 #include "columns/arena.h"
+#include "record/partitioner.h"
 #include "streams/change_records.h"
 #include "streams/slot_table.h"
 
@@ -51,6 +55,26 @@ void for_each_pair(const RecordList& records, const RecordList& changes, Visit v
     }
 }
 
+// How the keys that are in several partitions came there.
+struct Growth {
+    record::KeyPartitioner partitioner = record::KeyPartitioner::murmur2;
+    std::vector<std::int32_t> partition_counts;  // Ascending; empty if growth does not explain it.
+    // For so many milliseconds, a producer may still have used the earlier number of partitions.
+    std::int64_t overlap = 0;
+
+    // Returns the lowest and the highest number of partitions that put the key there, or zeros.
+    std::pair<std::int32_t, std::int32_t> counts_for(std::string_view key,
+                                                     std::int32_t partition) const {
+        std::pair<std::int32_t, std::int32_t> found;
+        for (const std::int32_t count : partition_counts) {
+            const auto place = record::partition_for_key(partitioner, as_bytes(key), count);
+            if (place != PartitionIndex(partition)) continue;
+            found = {found.first == 0 ? count : found.first, count};
+        }
+        return found;
+    }
+};
+
 class NewestRecords {
 public:
     using ColumnList = std::vector<std::string>;
@@ -74,9 +98,10 @@ public:
                 identify.is_none() ? identify
                                    : call_python(identify, std::array{record.object().ptr()});
             if (!identity.is_none()) {
-                arrive(identities.copy(identity.cast<std::string_view>()), change, is_change);
+                arrive(identities.copy(identity.cast<std::string_view>()), key, change, is_change);
             } else if (parts.key_size >= 0) {
-                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, change, is_change);
+                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, key, change,
+                       is_change);
             } else {
                 keyless.append(record);
             }
@@ -89,22 +114,41 @@ public:
         return keyless;
     }
 
-    // Returns the offsets of the newest records, and the number of keys whose last records in
-    // several partitions have the same timestamp. In such a tie, the higher partition wins, because
-    // partitions that were added later have higher numbers.
-    std::pair<OffsetSet, std::size_t> result() const {
-        OffsetSet offsets;
-        std::size_t tie_count = 0;
+    // Returns some keys that are in several partitions, with each of their partitions.
+    std::vector<std::pair<py::bytes, std::int32_t>> spread_keys(std::size_t most) const {
+        std::vector<std::pair<py::bytes, std::int32_t>> found;
+        if (spread_.empty()) return found;
         keys_.for_each([&](const streams::Slot* slot) {
-            const auto [newest, is_tied] = newest_of(slot->value());
-            tie_count += is_tied ? 1 : 0;
+            const std::string_view versions = slot->value();
+            if (versions.size() == sizeof(Version) || found.size() >= most) return;
+            const py::bytes key(spread_.at(std::string(slot->key())));
+            for (std::size_t at = 0; at < versions.size(); at += sizeof(Version))
+                found.emplace_back(key, version_at(versions, at).partition);
+        });
+        return found;
+    }
+
+    void set_growth(record::KeyPartitioner partitioner, std::vector<std::int32_t> partition_counts,
+                    std::int64_t overlap) {
+        growth_ = {partitioner, std::move(partition_counts), overlap};
+    }
+
+    // Returns the offsets of the newest records, and for each key whose newest record is not known,
+    // the partition and the offset of one candidate and of another.
+    std::pair<OffsetSet, std::vector<std::array<std::int64_t, 4>>> result() const {
+        OffsetSet offsets;
+        std::vector<std::array<std::int64_t, 4>> ties;
+        keys_.for_each([&](const streams::Slot* slot) {
+            const auto [newest, rival] = newest_of(*slot);
+            if (rival && (newest.column_list != deleted || rival->column_list != deleted))
+                ties.push_back({newest.partition, newest.offset, rival->partition, rival->offset});
             if (newest.column_list != deleted)
                 offsets.by_partition[newest.partition].push_back(newest.offset);
         });
         for (auto& entry : offsets.by_partition) {
             if (!std::ranges::is_sorted(entry.second)) std::ranges::sort(entry.second);
         }
-        return {std::move(offsets), tie_count};
+        return {std::move(offsets), std::move(ties)};
     }
 
     // Returns the partition and the offsets of the `History` of each row that has one.
@@ -123,9 +167,8 @@ public:
     std::vector<ColumnList> column_lists() const {
         if (column_lists_.empty()) return {};
         std::set<std::int32_t> current;
-        keys_.for_each([&](const streams::Slot* slot) {
-            current.insert(newest_of(slot->value()).first.column_list);
-        });
+        keys_.for_each(
+            [&](const streams::Slot* slot) { current.insert(newest_of(*slot).first.column_list); });
         std::vector<ColumnList> found;
         for (const auto& [names, number] : column_lists_) {
             if (current.contains(number)) found.push_back(names);
@@ -164,6 +207,7 @@ private:
 
     struct Arrival {
         std::string_view key;
+        std::string_view stored_key;
         std::uint64_t hashed;
         Version version;
         std::string_view unchanged;  // The header that lists the omitted columns.
@@ -175,17 +219,36 @@ private:
         return version;
     }
 
-    // Returns the newest version of a key, and whether another one has the same timestamp.
-    static std::pair<Version, bool> newest_of(std::string_view versions) {
+    // Returns the newest version of a key, and one that may as well be the newest.
+    std::pair<Version, std::optional<Version>> newest_of(const streams::Slot& slot) const {
+        const std::string_view versions = slot.value();
         Version newest = version_at(versions, 0);
-        bool is_tied = false;
+        std::optional<Version> rival;
+        if (versions.size() == sizeof(Version)) return {newest, rival};
+        const std::string& key = spread_.at(std::string(slot.key()));
         for (std::size_t at = sizeof(Version); at < versions.size(); at += sizeof(Version)) {
             const Version other = version_at(versions, at);
-            if (other.timestamp < newest.timestamp) continue;
-            is_tied = other.timestamp == newest.timestamp;
-            if (!is_tied || other.partition > newest.partition) newest = other;
+            const auto order = compare(key, other, newest);
+            if (order < 0) continue;
+            rival = order == 0 ? std::optional(newest) : std::nullopt;
+            newest = other;
         }
-        return {newest, is_tied};
+        return {newest, rival};
+    }
+
+    // Orders the versions of a key in two partitions by the time at which they were written.
+    std::strong_ordering compare(std::string_view key, const Version& one,
+                                 const Version& other) const {
+        const auto by_time = one.timestamp <=> other.timestamp;
+        const auto [first, last] = growth_.counts_for(key, one.partition);
+        const auto [other_first, other_last] = growth_.counts_for(key, other.partition);
+        // A key may have left a partition when the topic grew, and come back when it grew again.
+        const bool are_apart = last < other_first || other_last < first;
+        if (first == 0 || other_first == 0 || !are_apart) return by_time;
+        const bool may_overlap =
+            by_time != 0 && std::max(one.timestamp, other.timestamp) - growth_.overlap <=
+                                std::min(one.timestamp, other.timestamp);
+        return may_overlap ? by_time : first <=> other_first;
     }
 
     const Identifier& identifier_of(const SlicedRecord& record, std::string_view shape) {
@@ -203,7 +266,8 @@ private:
         return identifiers_.of(*record.slice->batch, parts, describe, variant);
     }
 
-    void arrive(std::string_view key, const SlicedRecord& record, bool is_change) {
+    void arrive(std::string_view key, std::string_view stored_key, const SlicedRecord& record,
+                bool is_change) {
         const client::RecordParts& parts = record.parts;
         if (const std::string_view headers = headers_of(record); headers != last_headers_) {
             last_headers_ = headers;
@@ -217,7 +281,8 @@ private:
         } else if (is_change) {
             version.column_list = column_list_of(text_of_part(parts.value, parts.value_size));
         }
-        arrivals_.push_back({key, streams::SlotTable::hash(key), version, last_unchanged_});
+        arrivals_.push_back(
+            {key, stored_key, streams::SlotTable::hash(key), version, last_unchanged_});
     }
 
     // A column that the update leaves out as unchanged is one of the row's columns too.
@@ -234,13 +299,14 @@ private:
     }
 
     void note(const Arrival& arrival) {
-        const auto& [key, hashed, version, unchanged] = arrival;
+        const auto& [key, stored_key, hashed, version, unchanged] = arrival;
         streams::Slot* slot = keys_.find(key, hashed);
         if (slot == nullptr) slot = keys_.add(key, hashed, sizeof version);
         const std::string_view known = slot->value();
         std::size_t at = 0;
         while (at < known.size() && version_at(known, at).partition != version.partition)
             at += sizeof version;
+        if (at > 0 && at == known.size()) spread_.try_emplace(std::string(key), stored_key);
         if (!histories_.empty() || !unchanged.empty()) note_history(arrival, known.substr(at));
         const auto bytes = std::bit_cast<std::array<char, sizeof version>>(version);
         std::string_view versions(bytes.data(), bytes.size());
@@ -271,6 +337,9 @@ private:
     Descriptions<Identifier> identifiers_;
     py::object describe_;
     streams::SlotTable keys_;
+    // The stored bytes of the keys that are in several partitions.
+    std::unordered_map<std::string, std::string> spread_;
+    Growth growth_;
     std::vector<Arrival> arrivals_;
     // Cached, because most records have exactly the headers of the record before them.
     std::string_view last_headers_;
@@ -293,6 +362,8 @@ void bind_newest_records(py::module_& module) {
         .def("column_lists", &NewestRecords::column_lists)
         .def("histories", &NewestRecords::histories)
         .def_property_readonly("has_deletes", &NewestRecords::has_deletes)
+        .def("spread_keys", &NewestRecords::spread_keys)
+        .def("set_growth", &NewestRecords::set_growth)
         .def("result", &NewestRecords::result);
     module.def("key_value", [](std::string_view key, py::handle recipe) {
         KeyReader reader;

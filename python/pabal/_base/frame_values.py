@@ -13,7 +13,7 @@ from typing import Any
 
 from pabal._base.arguments import items
 
-__all__ = ["column_items", "is_missing", "python_value", "text_counts"]
+__all__ = ["column_items", "is_instance", "is_missing", "python_value", "text_counts"]
 
 
 def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False) -> list[Any]:
@@ -34,16 +34,16 @@ def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False
     column: Any = values
     if hasattr(column, "to_pylist"):
         return list(column.to_pylist())
-    if _is_instance(column, "numpy", "ndarray") and column.ndim == 1 and column.dtype.kind in "SU":
+    if is_instance(column, "numpy", "ndarray") and column.ndim == 1 and column.dtype.kind in "SU":
         return list(column.tolist())  # Much faster than iterating.
     pandas = sys.modules.get("pandas")
     # Another thread may be in the middle of importing pandas.
     if pandas and (
-        any(_is_instance(column, "pandas", name) for name in ("Series", "Index"))
-        or _is_instance(column, "pandas.api.extensions", "ExtensionArray")
+        any(is_instance(column, "pandas", name) for name in ("Series", "Index"))
+        or is_instance(column, "pandas.api.extensions", "ExtensionArray")
     ):
         cells = list(column.tolist())
-        has_nan = _is_instance(column.dtype, "numpy", "dtype") and column.dtype.kind == "f"
+        has_nan = is_instance(column.dtype, "numpy", "dtype") and column.dtype.kind == "f"
         if not (keeps_nan and has_nan) and not isinstance(column, pandas.MultiIndex):
             for index in sys.modules["numpy"].flatnonzero(column.isna()).tolist():
                 cells[index] = None
@@ -63,8 +63,8 @@ def text_counts(column: Any) -> Counter[str | None] | None:
     Counter({'AA': 2, None: 1})
     """
     # With its own storage, pandas compares texts only up to their first NUL character.
-    dtype: Any = column.dtype if _is_instance(column, "pandas", "Series") else None
-    if not _is_instance(dtype, "pandas", "StringDtype") or dtype.storage != "pyarrow":
+    dtype: Any = column.dtype if is_instance(column, "pandas", "Series") else None
+    if not is_instance(dtype, "pandas", "StringDtype") or dtype.storage != "pyarrow":
         return None
     codes, distinct = column.factorize(use_na_sentinel=False)
     counts = sys.modules["numpy"].bincount(codes).tolist()
@@ -80,7 +80,7 @@ def python_value(value: Any) -> Any:
     >>> python_value(numpy.int64(7)), python_value(numpy.array([0.5]))
     (7, [0.5])
     """
-    if _is_instance(value, "numpy", "generic") or _is_instance(value, "numpy", "ndarray"):
+    if is_instance(value, "numpy", "generic") or is_instance(value, "numpy", "ndarray"):
         if value.dtype.names and value.ndim:
             return list(map(python_value, value))
         if value.dtype.names:
@@ -89,13 +89,13 @@ def python_value(value: Any) -> Any:
             return value.tolist()
         # NumPy would turn a time in nanoseconds into an integer.
         return list(value) if value.ndim else value[()]
-    return value.as_py() if _is_instance(value, "pyarrow", "Scalar") else value
+    return value.as_py() if is_instance(value, "pyarrow", "Scalar") else value
 
 
 def _field_value(field: Any) -> Any:
     """Return a field of a NumPy record. A time becomes Python's, unless it has nanoseconds."""
     value = python_value(field)
-    is_exact = _is_instance(value, "numpy", "generic") and not isinstance(value.item(), int)
+    is_exact = is_instance(value, "numpy", "generic") and not isinstance(value.item(), int)
     return value.item() if is_exact else value
 
 
@@ -109,7 +109,7 @@ def is_missing(value: Any) -> bool:
     """
     if isinstance(value, float):
         return math.isnan(value)
-    if _is_instance(value, "numpy", "generic"):
+    if is_instance(value, "numpy", "generic"):
         return bool(value != value)  # True for NaN and NaT of every width.
     pandas = sys.modules.get("pandas")
     if value is None or value is getattr(pandas, "NA", None):
@@ -117,5 +117,6 @@ def is_missing(value: Any) -> bool:
     return value is getattr(pandas, "NaT", None)
 
 
-def _is_instance(value: object, library: str, class_name: str) -> bool:
+def is_instance(value: object, library: str, class_name: str) -> bool:
+    """Like `isinstance`, but without importing the library."""
     return isinstance(value, getattr(sys.modules.get(library), class_name, ()))

@@ -1,17 +1,37 @@
-"""Writes JSON in Python, with values spelled as in change records."""
+"""Tells the core's JSON encoder how to write the classes that it does not know.
+
+The encoder calls a *hook* with such a class, and gets a `Reader` for its objects. There is a hook
+for each spelling that other programs rely on: `SENT` for a producer, `STRICT` for the JSON
+serializer, `ROW` for `pabal.Topic.write`, and that of `to_json` for change records.
+"""
 
 from __future__ import annotations
 
-import base64
+import binascii
 import dataclasses
 import json
-import marshal
 import math
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Mapping
 from datetime import date, datetime, time, timedelta, timezone
-from decimal import Decimal
-from json.encoder import encode_basestring
-from uuid import UUID
+from enum import Enum
+from functools import lru_cache, partial
+from operator import attrgetter
+from typing import Any, Literal
+
+from pabal import _core
+from pabal._base.frame_values import is_instance, is_missing, python_value
+from pabal._base.object_contents import content_of, field_names
+
+# The names of an object's fields, a type that the core spells, or a function. The function returns
+# another value to write in the object's place, or bytes, which are the JSON itself. It may refuse
+# the object with a message that begins with "$", which the core completes to the object's path.
+Reader = tuple[str, ...] | Literal["uuid", "decimal"] | Callable[[Any], object]
+Hook = Callable[[type], Reader]
+
+_BINARY = (bytes, bytearray, memoryview)
+# A subclass of these may be written like its base class.
+_BASES = (str, int, float, bytes, list, tuple, Mapping, date, time, timedelta)
 
 MAX_SCALE = 16_383  # PostgreSQL's.
 
@@ -45,11 +65,12 @@ def _refuse(value: object) -> object:
     raise TypeError(f"a {type(value).__name__} cannot be written as JSON")
 
 
-def spelled(value: object, unknown: Callable[[object], object] = _refuse) -> object:
-    """Return what stands in JSON for a value of a type that JSON lacks.
+def spelled(value: Any) -> object:
+    """Return the text or number that stands for a scalar which JSON lacks; otherwise None.
 
     Examples
     --------
+    >>> from decimal import Decimal
     >>> spelled(Decimal("1E+3")), spelled(b"1"), spelled(timedelta(minutes=1.5))
     ('1000', 'MQ==', 90.0)
     """
@@ -58,76 +79,123 @@ def spelled(value: object, unknown: Callable[[object], object] = _refuse) -> obj
             return value.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
         case date() | time():
             return value.isoformat()
-        case Decimal():
-            return f"{value:f}" if abs(value.adjusted()) <= MAX_SCALE else str(value)
-        case UUID():
-            return str(value)
         case bytes() | bytearray() | memoryview():
-            return base64.b64encode(value).decode()
+            return binascii.b2a_base64(value, newline=False).decode()
         case timedelta():
             seconds, fraction = divmod(abs(value) // timedelta.resolution, 10**6)
             digits = f"{fraction:06}".rstrip("0") or "0"
             return number_of(f"{'-' if value.days < 0 else ''}{seconds}.{digits}")
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        case float() if not math.isfinite(value):
+            return json.dumps(value)
+    if is_instance(value, "decimal", "Decimal"):
+        return f"{value:f}" if abs(value.adjusted()) <= MAX_SCALE else str(value)
+    return str(value) if is_instance(value, "uuid", "UUID") else None
+
+
+def _in_change(unknown: Callable[[object], object], value: Any) -> object:
+    if isinstance(value, ExactNumber):
+        return value.text.encode()
+    if (scalar := spelled(value)) is not None:
+        return to_json(scalar).encode()
+    if isinstance(value, str):
+        return str.__str__(value)
+    if isinstance(value, int | float):
+        return int.__int__(value) if isinstance(value, int) else float.__float__(value)
+    if isinstance(value, dict | list | tuple):
+        return dict(value.items()) if isinstance(value, dict) else list(value)
     return unknown(value)
 
 
-_pieces = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
-    markers=None,
-    default=_refuse,
-    encoder=encode_basestring,
-    indent=None,
-    key_separator=":",
-    item_separator=",",
-    sort_keys=False,
-    skipkeys=False,
-    allow_nan=False,
-)
+def _in_row(value: object) -> object:
+    content = content_of(value)
+    is_scalar = content is value or isinstance(content, bytes)
+    return _in_change(_refuse_in_row, content) if is_scalar else content
+
+
+def _refuse_in_row(value: object) -> object:
+    raise TypeError(f"$ is a {type(value).__name__}, which cannot be written as JSON")
+
+
+def _as_sent(given: Any, *, takes_bytes: bool) -> object:
+    value = python_value(given)
+    if is_missing(value):
+        return None
+    if isinstance(value, float):
+        if math.isinf(value):
+            raise ValueError(
+                f"$ is {value}, which JSON cannot express; replace it with None or a str"
+            )
+        return float.__float__(value)
+    if isinstance(value, date | time):
+        return value.isoformat()
+    if not isinstance(value, str | int | tuple):
+        try:
+            content = content_of(value, keeps_nan=True)
+        except ValueError as error:
+            raise ValueError(f"$ cannot be written: {error}") from error
+        if content is not value and not isinstance(content, bytes):
+            return content
+        value = content
+    if isinstance(value, _BINARY) and not takes_bytes:
+        return _refuse_as_sent(value)
+    return value if isinstance(value, bool) else _in_change(_refuse_as_sent, value)
+
+
+def _refuse_as_sent(value: object) -> object:
+    raise TypeError(
+        f"$ has the type {type(value).__name__}, which is not JSON serializable; convert it to a "
+        "str or a number"
+    )
+
+
+def _hook(function: Callable[[Any], object], *, reads_enums: bool = True) -> Hook:
+    """Return a hook that reads the commonest classes without a call of Python's code."""
+
+    @lru_cache(maxsize=256)
+    def reader_for(kind: type) -> Reader:
+        if kind is getattr(sys.modules.get("uuid"), "UUID", None):
+            return "uuid"
+        if kind is getattr(sys.modules.get("decimal"), "Decimal", None):
+            return "decimal"
+        if reads_enums and issubclass(kind, Enum) and _stands_for_values(kind):
+            return attrgetter("value")
+        if dataclasses.is_dataclass(kind) and not issubclass(kind, (*_BASES, Enum)):
+            return field_names(kind)
+        return function
+
+    return reader_for
+
+
+def _stands_for_values(kind: type[Enum]) -> bool:
+    """Return whether each member is a text or an integer, in every spelling."""
+    is_mixed = issubclass(kind, _BASES)
+    return all(type(one.value) in (str, int) and (not is_mixed or one == one.value) for one in kind)
+
+
+SENT = _hook(partial(_as_sent, takes_bytes=True))
+STRICT = _hook(partial(_as_sent, takes_bytes=False))
+ROW = _hook(_in_row)
+
+
+@lru_cache(maxsize=16)
+def _hook_of_changes(unknown: Callable[[object], object]) -> Hook:
+    return _hook(partial(_in_change, unknown), reads_enums=False)
 
 
 def to_json(value: object, *, unknown: Callable[[object], object] = _refuse) -> str:
-    """Return a value as JSON without spaces. ``unknown`` replaces values of other classes.
+    """Return a value as in a change record. ``unknown`` replaces values of other classes.
 
     Examples
     --------
     >>> to_json({"day": date(2026, 1, 31), "limit": math.inf, "exact": number_of("9.50")})
     '{"day":"2026-01-31","limit":"Infinity","exact":9.50}'
     """
-    try:
-        # Python's encoder would round an `ExactNumber`. Marshal finds one fastest, since it
-        # refuses all subclasses.
-        marshal.dumps(value)  # type: ignore[arg-type]
-        return "".join(_pieces(value, 0))
-    except (ValueError, TypeError, RecursionError):
-        pass
-    try:
-        return _written(value, unknown)
-    except RecursionError:
-        raise ValueError("a value is nested too deeply, or contains itself") from None
+    return _core.json_text(value, _hook_of_changes(unknown))
 
 
-def _written(value: object, unknown: Callable[[object], object]) -> str:
-    if isinstance(value, str):
-        return encode_basestring(value)
-    if isinstance(value, int):
-        return "true" if value is True else "false" if value is False else int.__repr__(value)
-    if isinstance(value, float):
-        if isinstance(value, ExactNumber):
-            return value.text
-        return float.__repr__(value) if math.isfinite(value) else f'"{json.dumps(value)}"'
-    if value is None:
-        return "null"
-    if isinstance(value, dict):
-        members = [
-            f"{encode_basestring(name if isinstance(name, str) else to_text(name))}:"
-            f"{_written(item, unknown)}"
-            for name, item in value.items()
-        ]
-        return "{" + ",".join(members) + "}"
-    if isinstance(value, list | tuple):
-        return "[" + ",".join([_written(item, unknown) for item in value]) + "]"
-    return _written(spelled(value, unknown), unknown)
+def name_text(name: object) -> str:
+    """Return the text for a key of a dict. The core calls this for all but texts and integers."""
+    return to_text(python_value(name))
 
 
 def to_text(value: object) -> str:

@@ -36,6 +36,8 @@ Position = Literal["earliest", "latest"] | int | str | date | timedelta
 Bound = Literal["earliest", "latest"] | int | datetime
 
 ALL_TIMES = range(-INT64 - 1, INT64 + 1)
+# Times since 2001 in seconds and in milliseconds, without round numbers that mean no limit.
+_LIKE_TIMES = (range(10**9 + 1, 2**31 - 1), range(10**12 + 1, 4 * 10**12))
 _FORMS = (
     '"earliest", "latest", an offset, a time such as "2026-11-21T10:00:00Z", or a duration '
     'before now such as "30s", "5m", "1h" or "7d"'
@@ -169,6 +171,11 @@ def offsets_at(
         found = look_up(timestamp(place))
         wanted = {one: ends[one] if at < 0 else at for one, at in found.items()}
     elif isinstance(place, int):
+        if any(place in span for span in _LIKE_TIMES) and all(place > at for at in ends.values()):
+            raise ValueError(
+                f"{place} is beyond the last offset, and looks like a time; a number here is an "
+                "offset, so give a time as a datetime, or as text such as 2026-11-21T10:00:00Z"
+            )
         wanted = dict.fromkeys(starts, place)
     else:
         wanted = {one: starts[one] if place == "earliest" else ends[one] for one in starts}

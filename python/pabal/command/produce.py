@@ -12,24 +12,29 @@ from io import BufferedReader
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, cast
 
+from pabal import _requests
+from pabal._base.arguments import timestamp
 from pabal._base.plurals import counted
 from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
+from pabal._requests import Client
 from pabal.command.clients import add_producer_options, open_producer
+from pabal.command.connection import connected, security_settings, servers_of
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
 from pabal.command.records import record_of
 from pabal.command.terminal import Progress, print_json
 from pabal.command.text_serializers import add_serializer_options, serializers_of
-from pabal.errors import PabalError
-from pabal.producer import Producer
+from pabal.errors import PabalError, UnknownTopicOrPartitionError
+from pabal.producer import Producer, core_of
 from pabal.rows import changes
 from pabal.rows.csv_cells import Cells
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, Writer, written
 from pabal.rows.json_values import from_json
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
     from pabal.tables.chunks import Recipe
+    from pabal.tables.key_format import KeyFormat
 
 __all__ = ["add_options"]
 
@@ -124,6 +129,13 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "--partition", type=partition, metavar="NUMBER", help="send all records to this partition"
     )
+    parser.add_argument(
+        "--no-check-times",
+        dest="check_times",
+        action="store_false",
+        help="json: also send timestamps that the topic's retention has passed, or that look like "
+        "another unit than milliseconds",
+    )
     add_serializer_options(parser, "serializer")
     add_producer_options(parser)
 
@@ -159,12 +171,50 @@ def _produce(options: Namespace) -> int:
             copy.seek(0)
             file = cast(BufferedReader, copy)
         serializers = serializers_of(options)
-        producer = stack.enter_context(open_producer(options, "pabal-produce", **serializers))
-        count = _send_lines(_records(file, form, options), producer, options)
+        shown = _key_format(options)
+        hash_name = shown.partitioner if shown else "sticky"
+        opened = open_producer(options, "pabal-produce", partitioner=hash_name, **serializers)
+        producer = stack.enter_context(opened)
+        lines = _records(file, form, options, shown)
+        if options.format == "json" and options.check_times:
+            admin = stack.enter_context(connected(options))
+            lines = _checking_times(lines, admin, options.topic, core_of(producer).now())
+        count = _send_lines(lines, producer, options)
     if options.json:
         return print_json({"topic": options.topic, "records": count})
     print(counted(count, "record"))
     return 0
+
+
+def _key_format(options: Namespace) -> KeyFormat | None:
+    """How the topic's keys are spelled and placed, if the records may have keys."""
+    if options.format != "json" and options.key is None and options.key_separator is None:
+        return None
+    from pabal.tables.key_format import KeySampler
+
+    # The brokers may create a missing topic on request.
+    with connected(options) as admin, suppress(UnknownTopicOrPartitionError):
+        described = _requests.topics.describe(admin, options.topic)
+        login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
+        found = KeySampler().format_of(described, admin, login)
+        return found._replace(spelling=None) if options.key_serializer else found
+    return None
+
+
+def _checking_times(lines: Iterable[_Line], admin: Client, topic: str, now: int) -> Iterator[_Line]:
+    """The lines up to the first whose timestamp is refused."""
+    from pabal.tables import TopicConfig
+    from pabal.tables.record_times import TimeCheck
+
+    check = TimeCheck(topic, TopicConfig(lambda: admin, topic), now, "--no-check-times")
+    for number, record in lines:
+        try:
+            if isinstance(record, dict) and (time := record.get("timestamp")) is not None:
+                check.allowed_around(timestamp(time), is_number=isinstance(time, int))
+        except ValueError as error:
+            yield number, error
+            return
+        yield number, record
 
 
 def _csv_format(options: Namespace) -> CsvFormat:
@@ -188,13 +238,15 @@ def _csv_format(options: Namespace) -> CsvFormat:
     return form
 
 
-def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Iterator[_Line]:
+def _records(
+    file: BufferedReader, form: CsvFormat, options: Namespace, shown: KeyFormat | None
+) -> Iterator[_Line]:
     """The records of a file, up to the first line that is not understood."""
     name = "the input" if options.file in (None, "-") else options.file
     try:
         reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
         if options.format == "csv":
-            yield from _csv_records(name, reader, form, options)
+            yield from _csv_records(name, reader, form, options, shown)
             return
     except READ_ERRORS as error:
         raise PabalError(f"{name}: {error}") from None
@@ -202,7 +254,7 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
     if options.format == "json" or options.key is not None:
         values = filter(bytes.strip, values)
     if options.key is not None:
-        records = _keyed_json(values, options)
+        records = _keyed_json(values, options, shown)
     else:
         records = (record_of(value, options.format, options.key_separator) for value in values)
     try:
@@ -214,7 +266,9 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
         yield reader.line, error
 
 
-def _keyed_json(values: Iterable[bytes], options: Namespace) -> Iterator[dict[str, Any]]:
+def _keyed_json(
+    values: Iterable[bytes], options: Namespace, shown: KeyFormat | None
+) -> Iterator[dict[str, Any]]:
     """Each JSON line as it is, with the key from its fields."""
     recipe = None
     for value in values:
@@ -224,25 +278,26 @@ def _keyed_json(values: Iterable[bytes], options: Namespace) -> Iterator[dict[st
                 "ann:tea, use --key-separator"
             )
         row = from_json(value, "the line")
-        recipe = recipe or _keyed(options, row)
+        recipe = recipe or _keyed(options, row, shown)
         if missing := [name for name in recipe.key_fields if name not in row]:
             raise ValueError(f"--key: there is no field {missing[0]!r}")
         yield {"value": value, "key": recipe.key_of(row)}
 
 
 def _csv_records(
-    name: str, reader: LineReader, form: CsvFormat, options: Namespace
+    name: str, reader: LineReader, form: CsvFormat, options: Namespace, shown: KeyFormat | None
 ) -> Iterator[_Line]:
     """The rows of a CSV file. If one is bad, none is sent."""
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
-    table = CsvRows(reader, form, key_fields)
+    padded = shown.padded_fields if shown else ()
+    table = CsvRows(reader, form, [name for name in key_fields if name not in padded])
     for batch in _batches(table, reader):
         table.observe([row for _, row in batch])
-    for note in (*table.separate_keys(reader), *table.notes()):
+    for note in table.notes():
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
-    recipe = None if options.key is None else _keyed(options, types)
+    recipe = None if options.key is None else _keyed(options, types, shown)
     for batch in _batches(table, reader) if form.types else ():  # Only these can refuse a cell.
         _values(write, batch)
     for batch in _batches(table, reader):
@@ -251,15 +306,18 @@ def _csv_records(
             yield number, {"value": value, "key": key, "headers": headers}
 
 
-def _keyed(options: Namespace, columns: Collection[str]) -> Recipe:
+def _keyed(options: Namespace, columns: Collection[str], shown: KeyFormat | None) -> Recipe:
     """Encodes keys as `pabal.Topic.write` does, so that both choose the same partitions."""
-    from pabal.tables.chunks import Recipe  # Slow to import.
+    from pabal.tables.chunks import Recipe
 
     names = [options.key] if options.key in columns else options.key.split(",")
     if missing := [name for name in names if name not in columns]:
         part = "column" if options.format == "csv" else "field"
         raise PabalError(f"--key: there is no {part} {missing[0]!r}, only {', '.join(columns)}")
-    return Recipe(options.topic, names)
+    recipe = Recipe(options.topic, names)
+    if shown:
+        recipe.follow(shown)
+    return recipe
 
 
 def _batches(table: CsvRows, reader: LineReader) -> Iterator[list[tuple[int, Cells]]]:

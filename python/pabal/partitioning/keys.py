@@ -2,24 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from typing import Any, overload
 
 from pabal._base.arguments import TopicName, text
 from pabal._base.frame_values import column_items
-from pabal._base.notices import warn
+from pabal._base.key_bytes import key_bytes
 from pabal._client import partitioners
 from pabal.rows.frames import library_of
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
-from pabal.tables.encoding import key_bytes
 
-__all__ = ["encoded_keys", "key_items", "named_key", "partition_for", "partitions_for"]
-
-_UNNAMED = (
-    "a tuple is hashed as a JSON list, as by write(keys=...); write(key=[...]) also hashes the "
-    "names of the columns, so for its partitions pass a dict or a frame of these columns"
-)
+__all__ = ["encoded_keys", "key_items", "partition_for", "partitions_for"]
 
 
 def key_items(keys: Any, key_serializer: Serializer | Format | None) -> list[Any]:
@@ -47,33 +41,12 @@ def encoded_keys(
     kinds = set(map(type, keys))
     if key_serializer is not None or kinds <= {str, bytes, type(None)}:
         return keys
-    if tuple in kinds:
-        warn(_UNNAMED)
     return [key if _is_array(key) else key_bytes(key) for key in keys]
 
 
 def _is_array(key: object) -> bool:
     """Return whether a producer would send the key's memory."""
     return hasattr(key, "tobytes") and getattr(key, "ndim", 1) > 0
-
-
-def named_key(key: Any, names: Sequence[str] | None) -> object:
-    """Return a key of several values as the columns that a topic's keys are made of.
-
-    ``names`` is None if the topic has no record that could tell them.
-
-    Examples
-    --------
-    >>> named_key(("x", 1), ["a", "b"]), named_key({"b": 1, "a": "x"}, ["a", "b"])
-    ({'a': 'x', 'b': 1}, {'a': 'x', 'b': 1})
-    """
-    if names is None and isinstance(key, tuple):
-        warn(_UNNAMED)
-    if names is None or not 1 < len(names) == len(key):
-        return key
-    if not isinstance(key, Mapping):
-        return dict(zip(names, key, strict=True))
-    return {name: key[name] for name in names} if key.keys() == set(names) else key
 
 
 @overload

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from decimal import Decimal
 from itertools import repeat
 from json.encoder import encode_basestring
 
@@ -26,7 +25,7 @@ from pabal.rows.cell_formats import (
 from pabal.rows.json_values import from_json
 from pabal.rows.type_names import type_for
 
-__all__ = ["Column", "padding_note"]
+__all__ = ["Column"]
 
 # What a reader would take for a number or a date, perhaps with a unit or the name of a month.
 _FIGURE = re.compile(r"\W{0,2}\d[\W\d]*\w{0,3}|(\d+\W+\w{3,9}|\w{3,9} \d\d?,)\W\d{2,4}")
@@ -34,7 +33,6 @@ _CLOCK = re.compile(r"\d\d?:\d\d(:\d\d([.,]\d+)?)?")  # No column of these is in
 _SHORTENED = re.compile(r"\d(?:[.,]\d{1,5})?E\+1\d")  # How Excel shows a long whole number.
 # Unlike 1,234 or the phone number 612 345 678, these can only be whole numbers.
 _CLEARLY_GROUPED = re.compile(r"['\N{RIGHT SINGLE QUOTATION MARK}\xa0\u202f]|,\d+,")
-_PADDED = re.compile(r"\.\d*0$")
 _AS_NULL = "; add it to null_values if it marks a missing value"
 # How R, pandas, databases and spreadsheets write a missing value.
 _MISSING = frozenset(
@@ -63,12 +61,15 @@ class Column:
         The conventions that the user has named.
     prefers_point : bool
         Whether ``1.234`` is a fraction if nothing else is known, as between commas.
-    is_key : bool
+    may_be_key : bool
         Whether record keys may be made of the cells. Then ``.25`` and ``1.0E7`` stay text, because
         as numbers they would have other bytes.
-    is_growing_key : bool
-        Whether they are the keys of a file that may get further rows. Every row needs a key, so
-        ``NA`` is a value; and `separate` cannot wait for ``1.1`` to follow ``1.10``.
+    is_key : bool
+        Whether they are keys, which have to stay apart. Then ``NA`` is a value, and ``1.10`` makes
+        the column text, because as a number it would equal ``1.1``.
+    was_number : bool
+        Whether such keys have been sent as numbers. They keep that spelling while all their
+        fractions have the same length.
     null_values : list of str, optional
         The cells that are null. By default, ``NA`` and the like are, unless the column is text.
 
@@ -87,20 +88,21 @@ class Column:
         decimal: str | None = None,
         date_order: str | None = None,
         prefers_point: bool = True,
+        may_be_key: bool = False,
         is_key: bool = False,
-        is_growing_key: bool = False,
+        was_number: bool = False,
         null_values: Sequence[str] | None = None,
     ) -> None:
         self._null_texts = {None, *(null_values or ())}
-        guesses_nulls = null_values is None and not is_growing_key
+        guesses_nulls = null_values is None and not is_key
         self.missing = _MISSING if guesses_nulls else set(null_values or ())
         self._markers: set[str] = set()  # The cells that may be null without the user saying so.
+        self._may_be_key = may_be_key and not declared
         self._is_key = is_key and not declared
-        self._is_growing_key = is_growing_key and not declared
+        self._was_number = was_number
         self._is_terse = False
         self._scales: set[int] = set()  # How many digits the fractions of a key have had.
         self._padded = ""  # A cell of a key whose fraction ends in a zero.
-        self._twins: tuple[str, str] | None = None  # Two keys that are one number.
         self._declared = declared
         self._named = {decimal, date_order}
         self.hints: set[str] = set()  # The conventions that other columns of the file show.
@@ -142,7 +144,7 @@ class Column:
             if is_number and not (self._declared or self._is_terse):
                 terse = min(filter(TERSE.search, values), default="")
                 self._is_terse = bool(terse)
-                if terse and self._is_key:
+                if terse and self._may_be_key:
                     self._spellings, self._misfit, self._example = [], terse, terse
                     return
             if self._spellings and self._spellings[0].is_doubtful:
@@ -156,25 +158,8 @@ class Column:
                 self._misfit = min(cell for cell in values if not closest.fits(cell))
         self._example = max(self._example, longest, key=_length)
         is_number = self._spellings and family_of(self._spellings[0].kind) == "number"
-        if self._is_growing_key and is_number:
+        if self._is_key and is_number:
             self._observe_fractions(values)
-
-    def separate(self, cells: Iterable[str | None]) -> str:
-        """Make a key text if two of all its cells are one number, as 1.1 and 1.10 are.
-
-        Return a cell that would equal such a key of another file, if the key stays a number.
-        """
-        spelling, padded = self._spelling(), ""
-        if not self._is_key or spelling is None or spelling.kind not in ("float64", "decimal"):
-            return ""
-        seen: dict[Decimal, str] = {}
-        for cell in sorted(set(map(str.strip, filter(None, cells))) - {"", *self.missing}):
-            text = spelling.standard(cell)
-            if (other := seen.setdefault(Decimal(text), text)) != text:
-                self._spellings, self._twins = [], (other, text)
-                return ""
-            padded = padded or (cell if _PADDED.search(text) else "")
-        return padded
 
     def _observe_fractions(self, values: Iterable[str]) -> None:
         """Make a key text if two of its cells could be the same number."""
@@ -185,6 +170,8 @@ class Column:
         self._padded = self._padded or min(padded, default="")
         if self._padded and len(self._scales) > 1:
             self._spellings, self._misfit = [], self._padded
+        elif self._padded and not self._was_number:
+            self._spellings = []
 
     def _doubt(self) -> str | None:
         """Return the setting that the cells alone cannot be read without."""
@@ -212,17 +199,17 @@ class Column:
         return bool(self._spellings)
 
     @property
+    def needs_every_cell(self) -> bool:
+        """Whether the cells are keys with fractions, any of which may end in a zero."""
+        return self._is_key and self.is_open and any(self._scales)
+
+    @property
     def standard_kind(self) -> str | None:
         """The type of the cells that mean what they say in JSON or ISO 8601, if any do."""
         spelling = self._spelling()
         if spelling is None or spelling.convention not in ("", "."):
             return None
         return spelling.kind
-
-    @property
-    def guessed_null(self) -> str:
-        """A cell such as ``NA`` that is read as null because the others are not text, if any."""
-        return "" if self._declared or self.kind == "text" else min(self._markers, default="")
 
     @property
     def convention(self) -> str:
@@ -244,13 +231,6 @@ class Column:
     def note(self) -> str | None:
         """What the user should know about how the cells are read."""
         spelling = self._spelling()
-        if self._twins:
-            first, second = self._twins
-            return (
-                f"stays text, because the keys {first[:50]!r} and {second[:50]!r} would be one "
-                "number. Keys that were written as numbers may be in other partitions; to match "
-                "those, and take these two for one key, set the column's type to float64"
-            )
         if self._misfit:
             is_value = looks_like(self._misfit) or any(one.fits(self._misfit) for one in LOOSE)
             way_out = "; set its type to convert it" if is_value else _AS_NULL
@@ -259,13 +239,6 @@ class Column:
             return f"stays text, since {self._example!r} is ambiguous: set {doubt}"
         if spelling and _SHORTENED.fullmatch(self._example):
             return f"has {self._example!r}: a spreadsheet may have dropped digits of a long number"
-        if spelling and self._padded:
-            return padding_note(self._padded)
-        if not spelling or not self._example or spelling.convention in ("", *self._named):
-            return None
-        standard = spelling.standard(self._example)
-        if self._example not in (standard, standard.replace("0.", ".", 1)):
-            return f"has {self._example!r}, which is read as {standard}"
         return None
 
     def writer(self, kind: str) -> Callable[[Sequence[str | None]], Iterable[str]]:
@@ -297,14 +270,6 @@ class Column:
     def _as_texts(self, cells: Sequence[str | None]) -> Iterable[str]:
         nulls = self._null_texts
         return ["null" if cell in nulls else encode_basestring(cell or "") for cell in cells]
-
-
-def padding_note(cell: str) -> str:
-    """Return the note for a column of keys that are numbers, although this one ends in a zero."""
-    return (
-        f"is read as numbers, so the key {cell!r} equals one without the last zero: set its type "
-        "to text to keep them apart"
-    )
 
 
 def _holds(kind: str, json: str) -> bool:

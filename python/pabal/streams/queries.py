@@ -10,10 +10,10 @@ from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import text, whole
+from pabal._base.key_bytes import key_bytes, key_data
 from pabal._client.partitioners import partition_for
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.keys import parsed_key
-from pabal.rows.python_data import key_bytes, key_data
 from pabal.rows.row_types import column_type, untyped
 from pabal.streams.stored_keys import as_texts
 

@@ -2,28 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import is_dataclass
 from datetime import date, datetime, time
+from enum import Enum
 from functools import lru_cache, partial
 from itertools import groupby
-from operator import methodcaller
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import text, timestamp
+from pabal._base.json_writing import ROW, Reader
+from pabal._base.key_bytes import key_bytes
 from pabal._base.notices import warn
-from pabal._base.object_contents import Shortcut, is_model, shortcut_for
+from pabal._base.object_contents import as_data, content_of
 from pabal._base.positions import parse_time
 from pabal._core import RowRecords
 from pabal.records import Record
 from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.layout import TYPES
-from pabal.rows.python_data import as_data, key_bytes
 from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.tables.copied_headers import copied_headers
 from pabal.tables.decoding import Original
-from pabal.tables.encoding import encoded
+from pabal.tables.encoding import encoded, types_header
+from pabal.tables.key_format import KeyFormat
+from pabal.tables.key_spelling import Spelling
 from pabal.tables.row import METADATA, Row
 
 CHUNK_ROWS = 16_384
@@ -87,13 +91,16 @@ class Recipe:
         )
         self.key_serializer = serializer_of(key_serializer, "key_serializer")
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
-        self._has_warned = False
+        self.spelling: Spelling | None = None  # See `follow`.
+        self.has_numeric_times = False  # The time's field has had a number.
         self.key_fields: list[str] = []
         if key is not None and not callable(key):
             names = key if isinstance(key, list | tuple) else [key]
             if not names or not all(isinstance(name, str) for name in names):
                 raise TypeError(f"key must name a field, not {key!r}: keys=[...] takes the keys")
             self.key_fields = list(map(str, names))
+        # The columns of a CSV file that are read as keys; None if any may be one.
+        self.csv_keys = None if callable(key) else self.key_fields
 
     def warn_once(self, message: str) -> None:
         """Warn of something that may hold for every row."""
@@ -132,20 +139,40 @@ class Recipe:
                 f'each value in {self.topic}. To give the records their keys, pass key="_key"'
             )
 
-    def check_nan(self, index: int, row: object, data: object) -> None:
-        """Warn of the first NaN that `as_data` has replaced. Refuse one that is a whole value."""
-        if (self._has_warned and data is not None) or data == as_data(row, keeps_nan=True):
-            return
-        if data is None:
-            raise ValueError(
-                "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
-                "the value out"
-            )
-        self._has_warned = True
-        warn(
-            f"the row at index {index} has NaN, which is written as null, as in later rows: "
-            "pass None for a missing value, or a frame of Polars to keep NaN"
+    def follow(self, key_format: KeyFormat) -> None:
+        """Spell the keys as the topic's are, unless they have a serializer or other fields."""
+        spelling, fields = key_format.spelling, self.key_fields
+        if spelling and not self.key_serializer and (not fields or spelling.fits(fields)):
+            self.spelling = spelling
+            self.csv_keys = self.csv_keys and [
+                name for name in self.csv_keys if name not in key_format.padded_fields
+            ]
+
+    def has_usual_keys(self, *examples: object) -> bool:
+        """Return whether keys like these are just their `key_bytes`, which the core can write."""
+        return not self.key_serializer and all(
+            self.encode_key(key) == key_bytes(key) for key in examples
         )
+
+    def declared_key(self) -> Sequence[str]:
+        """Return the fields that the keys hold as text or JSON, in their order."""
+        spelling = self.spelling
+        if self.key_serializer or (spelling and spelling.form in ("quoted", "binary")):
+            return ()
+        return (self.key_fields and spelling and spelling.names) or self.key_fields
+
+    def time_of(self, moment: object) -> int:
+        """Return the `milliseconds` of a value of the time's field."""
+        if not isinstance(moment, date | str):
+            self.has_numeric_times = True
+        return milliseconds(moment)
+
+    def times_of(self, moments: Iterable[object]) -> list[int]:
+        """Return the same for a column."""
+        try:
+            return list(map(self.time_of, moments))
+        except (TypeError, ValueError) as error:
+            raise ValueError(f"column {self.timestamp}: {error}") from None
 
     def key_of(self, row: Any) -> bytes | None:
         """Return the key of a row. That of several fields is a JSON object."""
@@ -156,9 +183,9 @@ class Recipe:
 
     def encode_key(self, key: object) -> bytes | None:
         """Return the bytes of a key."""
-        if self.key_serializer is None or key is None:
-            return key_bytes(key)
-        return serialized(self.key_serializer, key, self.topic, "key")
+        if self.key_serializer and key is not None:
+            return serialized(self.key_serializer, key, self.topic, "key")
+        return self.spelling.bytes_of(key) if self.spelling else key_bytes(key)
 
 
 def milliseconds(moment: object) -> int:
@@ -168,14 +195,6 @@ def milliseconds(moment: object) -> int:
     if isinstance(moment, date) and not isinstance(moment, datetime):
         moment = datetime.combine(moment, time())
     return timestamp(moment, "a record's timestamp")
-
-
-def timestamps_of(name: str, moments: Iterable[object]) -> list[int]:
-    """Return the `milliseconds` of a column."""
-    try:
-        return list(map(milliseconds, moments))
-    except (TypeError, ValueError) as error:
-        raise ValueError(f"column {name}: {error}") from None
 
 
 def chunks_of_values(
@@ -196,13 +215,14 @@ def chunks_of_stream(values: Iterable[object], recipe: Recipe) -> Iterator[Chunk
 
 
 def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
-    has_plain_key = len(recipe.key_fields) == 1 and not recipe.key_serializer
+    has_plain_key = len(recipe.key_fields) == 1 and recipe.has_usual_keys(0, "0")
     return RowRecords(
         values,
         record_of=partial(_record, recipe),
-        dump_of=partial(_dump, recipe),
+        refuse=partial(_refuse, recipe),
         key_and_time_of=partial(_key_and_time, recipe),
-        shortcut_for=None if recipe.value_serializer else _shortcut_in_rows,
+        fields_for=None if recipe.value_serializer else _fields_for,
+        hook=ROW,
         has_key=recipe.key is not None,
         key_field=recipe.key_fields[0] if has_plain_key else None,
         time_field=recipe.timestamp,
@@ -211,28 +231,27 @@ def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
 
 
 @lru_cache(maxsize=256)
-def _shortcut_in_rows(kind: Any) -> Shortcut:
-    """Like `shortcut_for`, but a named tuple is an object, and a copied row needs more care."""
-    if kind.__bases__ == (tuple,) and hasattr(kind, "_fields") and hasattr(kind, "_asdict"):
-        return methodcaller("_asdict")
-    return None if Row in kind.__mro__ else shortcut_for(kind)
+def _fields_for(kind: type) -> Reader | None:
+    """Return how the core reads the fields of a row; None for plain values and copied records."""
+    if issubclass(kind, Row | Record | Enum | str | int | float):
+        return None
+    has_dump = hasattr(kind, "_asdict") or hasattr(kind, "model_dump")
+    if is_dataclass(kind) and isinstance(names := ROW(kind), tuple):
+        return names
+    return content_of if has_dump or issubclass(kind, Mapping) else None
 
 
-def _dump(recipe: Recipe, index: int, item: Any) -> object:
-    """Return the dump of a model, and any other row as it is."""
-    kind: type = type(item)
-    try:
-        return item.model_dump() if is_model(kind) else item
-    except (TypeError, ValueError, RecursionError) as error:
-        raise _refusal(recipe, index, error) from error
+def _refuse(recipe: Recipe, index: int, error: BaseException) -> None:
+    if isinstance(error, TypeError | ValueError | RecursionError):
+        raise refusal(recipe, index, error) from error
 
 
 def _record(
-    recipe: Recipe, index: int, item: object, content: object
+    recipe: Recipe, index: int, item: object, content: object, json: bytes | None
 ) -> tuple[bytes | None, bytes | None, int, Headers]:
     """Return the value, the key, the time or -1, and the headers of a row's record.
 
-    ``content`` is the row itself, or its fields if the caller has read them already.
+    If the core has read the row's fields, they are the ``content``, and ``json`` is their text.
     """
     try:
         key, moment = None, -1
@@ -242,6 +261,8 @@ def _record(
             kept, own = _kept_parts(item, recipe)
             key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
             moment, item, content = item.timestamp, item.value, item.value
+        elif json is None:
+            content = item
         data = as_data(content)
         fields = data if isinstance(data, dict) else ()
         recipe.check_fields(fields)
@@ -250,18 +271,21 @@ def _record(
         if recipe.key is not None:
             key = recipe.key_of(item if callable(recipe.key) else data)
         if recipe.timestamp is not None:
-            moment = milliseconds(data[recipe.timestamp])
+            moment = recipe.time_of(data[recipe.timestamp])
         if "value" in kept:
             return kept["value"], key, moment, own
         if recipe.value_serializer and item is not None:
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
             return value, key, moment, copied_headers(own, data)
-        value, headers = encoded(data)
-        if value is None or b"null" in value:
-            recipe.check_nan(index, content, data)
+        if data is None and content is not None and as_data(content, keeps_nan=True) is not None:
+            raise ValueError(
+                "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
+                "the value out"
+            )
+        value, headers = encoded(data) if json is None else (json, types_header(data))
         return value, key, moment, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
-        raise _refusal(recipe, index, error) from error
+        raise refusal(recipe, index, error) from error
 
 
 def _key_and_time(
@@ -273,12 +297,13 @@ def _key_and_time(
         if not callable(recipe.key):
             item = {name: as_data(fields[name]) for name in recipe.key_fields}
         key, name = recipe.key_of(item), recipe.timestamp
-        return key, -1 if name is None else milliseconds(as_data(fields[name]))
+        return key, -1 if name is None else recipe.time_of(as_data(fields[name]))
     except (TypeError, ValueError, RecursionError) as error:
-        raise _refusal(recipe, index, error) from error
+        raise refusal(recipe, index, error) from error
 
 
-def _refusal(recipe: Recipe, index: int, error: Exception) -> Exception:
+def refusal(recipe: Recipe, index: int, error: Exception) -> Exception:
+    """Return the error for a row that cannot be written."""
     kind = TypeError if isinstance(error, TypeError) else ValueError
     return kind(f"cannot write the row at index {index} to {recipe.topic}: {error}")
 

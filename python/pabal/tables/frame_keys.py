@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
+from pabal._base.key_bytes import key_bytes
 from pabal.rows.arrow_types import column_type, pa
 from pabal.rows.column_types import TEXT
-from pabal.rows.python_data import key_bytes
 from pabal.tables.chunks import Recipe
 from pabal.tables.core_columns import write_json
 
@@ -22,7 +22,9 @@ def key_column(batch: Any, recipe: Recipe) -> Any:
         first, *others = columns.values()
         if first.type == pa.large_binary() and not others:
             return first
-        if all(kind == TEXT or kind.kind == "integer" for kind in types.values()):
+        example = {name: "0" if kind == TEXT else 0 for name, kind in types.items()}
+        is_usual = recipe.has_usual_keys(example if others else example[recipe.key_fields[0]])
+        if is_usual and all(kind == TEXT or kind.kind == "integer" for kind in types.values()):
             if others:
                 return pa.array(write_json(pa.record_batch(columns), types), pa.large_binary())
             return first.cast(pa.large_string()).cast(pa.large_binary())

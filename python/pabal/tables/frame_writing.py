@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from decimal import Decimal
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from pabal import _core
+from pabal._base.key_bytes import key_bytes
 from pabal._base.libraries import library
 from pabal._base.notices import log_once
 from pabal.rows.arrow_types import column_type, pa, pc
@@ -17,31 +20,46 @@ from pabal.rows.inference import PLAIN
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
 from pabal.rows.pandas_columns import python_values
-from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
+from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
 from pabal.tables.core_columns import write_json
 from pabal.tables.frame_keys import key_column
 from pabal.tables.frame_marks import marked
 from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
 
+_CHUNK_BYTES = 16 << 20
+
 
 def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     """Yield a JSON object for each row. An empty frame has one chunk, with only its headers."""
     notes: dict[str, Any] = {}
+    decimals: dict[str, Any] = {}
     if library_of(type(frame)) == "pandas":
-        frame, notes = from_pandas(frame, recipe.key_fields)
+        decimals = {} if recipe.key_serializer else _decimal_keys(frame, recipe.key_fields)
+        frame, notes = from_pandas(frame)
     if recipe.value_serializer:
         rows = (
             row for batch in batches_of(frame) for row in python_values(batch.to_struct_array())
         )
         yield from chunks_of_values(rows, recipe)
     else:
-        yield from marked(_typed_chunks(frame, recipe, notes))
+        yield from marked(_typed_chunks(frame, recipe, notes, decimals))
+
+
+def _decimal_keys(frame: Any, names: list[str]) -> dict[str, Any]:
+    """Return the texts of the decimals in pandas keys. Arrow would pad them to the longest one."""
+    columns = {str(label): column for label, column in frame.items() if str(label) in names}
+    return {
+        name: pa.array(map(key_bytes, column), pa.string())
+        for name, column in columns.items()
+        if column.dtype == "object" and isinstance(next(iter(column.dropna()), None), Decimal)
+    }
 
 
 def _typed_chunks(
-    frame: Any, recipe: Recipe, notes: dict[str, Any]
+    frame: Any, recipe: Recipe, notes: dict[str, Any], decimals: dict[str, Any]
 ) -> Iterator[tuple[Chunk, Columns]]:
-    for batch in batches_of(frame):
+    start = 0
+    for batch in chain.from_iterable(map(_bounded, batches_of(frame))):
         types = _types(batch)
         recipe.check_fields(types)
         recipe.check_metadata(types)
@@ -51,9 +69,20 @@ def _typed_chunks(
             *Layout(hidden, is_of_frame=True).headers(),
             *([(PANDAS, to_json(notes).encode())] if notes else []),
         ]
-        times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
+        times = None if recipe.timestamp is None else _timestamps(batch[recipe.timestamp], recipe)
         values = write_json(batch, types) if types else [b"{}"] * len(batch)
-        yield Chunk(values, _keys(batch, recipe), times, headers), types
+        keyed = batch
+        for name, texts in decimals.items():
+            at = batch.schema.get_field_index(name)
+            keyed = keyed.set_column(at, name, texts.slice(start, len(batch)))
+        start += len(batch)
+        yield Chunk(values, _keys(keyed, recipe), times, headers), types
+
+
+def _bounded(batch: Any) -> list[Any]:
+    """Return a batch of large rows in parts, so that the JSON of each takes little memory."""
+    step = max(1, len(batch) * _CHUNK_BYTES // max(batch.nbytes, _CHUNK_BYTES))
+    return [batch.slice(start, step) for start in range(0, len(batch), step)] or [batch]
 
 
 def batches_of(frame: Any, most_rows: int = CHUNK_ROWS) -> Iterator[Any]:
@@ -63,6 +92,9 @@ def batches_of(frame: Any, most_rows: int = CHUNK_ROWS) -> Iterator[Any]:
             file = library("pyarrow.parquet", "pyarrow").ParquetFile(frame)
         except ValueError as error:
             raise ValueError(f"{frame}: {error}") from None
+        groups = [file.metadata.row_group(at) for at in range(file.num_row_groups)]
+        sizes = [group.total_byte_size // group.num_rows for group in groups if group.num_rows]
+        most_rows = min(most_rows, 1 + _CHUNK_BYTES // max([1, *sizes]))
         schema, batches = file.schema_arrow, file.iter_batches(most_rows)
     elif library_of(type(frame)) == "polars":  # Its own stream would first copy the whole frame.
         frame = frame.lazy().collect()
@@ -143,9 +175,12 @@ def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
     return _core.Frame.from_arrow(keys, (Field("key", BYTES),)).encode("plain")
 
 
-def _timestamps(batch: Any, name: str) -> list[int]:
-    column = batch[name]
-    if pa.types.is_timestamp(column.type):
-        column = column.cast(pa.timestamp("ms", column.type.tz), safe=False)
-        column = column.view(pa.int64()) if column.type.tz else column
-    return timestamps_of(name, column.to_pylist())
+def _timestamps(column: Any, recipe: Recipe) -> list[int]:
+    if not pa.types.is_timestamp(column.type):
+        return recipe.times_of(column.to_pylist())
+    column = column.cast(pa.timestamp("ms", column.type.tz), safe=False)
+    if column.type.tz and not column.null_count:
+        times: list[int] = column.view(pa.int64()).to_pylist()
+        if min(times, default=0) >= 0:
+            return times
+    return recipe.times_of(column.to_pylist())

@@ -6,33 +6,40 @@ earlier keys mean, for example by declaring their type.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
 from functools import partial
 
 from pabal import _core
-from pabal._base.notices import log_once, warn
+from pabal._base.object_contents import as_data
+from pabal._base.plurals import counted
+from pabal._client.partitioners import key_partitioner
+from pabal.errors import PabalError
 from pabal.records import Record
 from pabal.rows.decoding import is_from_connect, is_from_source, unwrapped
 from pabal.rows.json_values import from_json
 from pabal.rows.key_schemas import KeyHistory, KeySchema
 from pabal.rows.keys import KeyValues, Recipe, is_read_by_core, parsed_key, row_identity
 from pabal.rows.layout import DESCRIBING, FRAME, Layout
-from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.rows.unwrapping import Unwrapper, debezium_operation
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
 from pabal.tables.decoding import RowDecoder, text_or_bytes
+from pabal.tables.growth import growth_in
 
 Read = Callable[[], Generator[_core.RecordList, None, None]]
 _Identify = Callable[[Record], bytes | None]
 
 _HEADERS = [*DESCRIBING - {FRAME}, SCHEMA_IDS["key"]]
 _AMBIGUOUS = (
-    'latest=True keeps keys like 1 apart from keys like {"id":1}, because the keys of the topic '
-    "name different fields: replace or delete a row with the spelling that it has"
+    'latest=True cannot tell whether a key like 1 replaces one like {"id":1}, because the keys of '
+    'the topic name different fields: pass key_deserializer="bytes" to compare their bytes'
 )
+_SAMPLE_COUNT = 400
+# For so long after a topic has grown, a producer may use the earlier number of partitions.
+_STALE_MS = 10 * 60_000
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
 _TRUNCATED = (
     "is null, because the table was truncated: latest=True keeps the earlier rows unless since= "
@@ -55,10 +62,33 @@ def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
         if not keys.revise():
             decoder.misfits.report()
             if values.is_ambiguous:
-                warn(_AMBIGUOUS)
+                raise PabalError(_AMBIGUOUS)
             if doubt := keys.doubt():
-                log_once(f"{doubt}: take a snapshot into a new topic")
+                raise PabalError(
+                    f"{doubt}. Take a new snapshot, and read from its start with since=; if the "
+                    'keys are those of several tables, pass key_deserializer="bytes"'
+                )
             return newest
+
+
+def current_offsets(
+    newest: _core.NewestRecords, decoder: RowDecoder, partition_count: Callable[[], int]
+) -> _core.OffsetSet:
+    """Return the offsets of the current rows, or raise if nothing orders two versions of one."""
+    places = newest.spread_keys(_SAMPLE_COUNT)
+    if places and (growth := growth_in(places, partition_count())):
+        overlap = _STALE_MS if growth.is_certain else 2**62
+        newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
+    offsets, ties = newest.result()
+    if ties:
+        first, first_offset, second, second_offset = ties[0]
+        raise PabalError(
+            f"latest=True cannot tell the current row of {counted(len(ties), 'key')} in "
+            f"{decoder.topic}, whose last records in two partitions have the same timestamp, such "
+            f"as offset {first_offset} of partition {first} and offset {second_offset} of "
+            f"partition {second}: write these rows again, or choose one with partition="
+        )
+    return offsets
 
 
 def _refuse_keyless(record: Record, decoder: RowDecoder) -> None:
@@ -86,7 +116,7 @@ class _Keys:
         self._values = values
         self._is_plain: dict[object, bool] = {}  # For each format, whether the core can read it.
         self._texts: set[object] = set()  # The formats of texts that only look like JSON.
-        self._history = KeyHistory()
+        self._histories: defaultdict[str, KeyHistory] = defaultdict(KeyHistory)  # By table.
         self._is_outdated = False
         self._has_plain_rows = False
         self._has_compared_bytes = False
@@ -104,8 +134,8 @@ class _Keys:
 
     def doubt(self) -> str:
         """Return how the keys of change records differ, unless their source repairs old rows."""
-        doubt = self._history.doubt(self._decoder.topic, "latest=True")
-        return doubt if self._has_plain_rows else ""
+        doubts = (one.doubt(self._decoder.topic, "latest=True") for one in self._histories.values())
+        return next(filter(None, doubts), "") if self._has_plain_rows else ""
 
     def _comparison(
         self, record: Record, shape: bytes, *, is_change: bool
@@ -122,8 +152,8 @@ class _Keys:
         if form in self._texts:
             return None, None
         schema = KeySchema.of(record.key)
-        if is_change:
-            self._history.add(key, schema)
+        if is_change and not isinstance(key, bytes):
+            self._histories[schema.name].add(key, schema)
         self._values.learn(key, Layout() if record.value is None else layout, schema)
         if record.value is not None and not self._has_plain_rows:
             self._has_plain_rows = not (layout.is_table or self._is_from_source(record))

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
-from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal._base.libraries import library
-from pabal._base.notices import log_once, warn
 from pabal.rows.arrow_types import pa
 from pabal.rows.json_values import to_json
 from pabal.rows.pandas_columns import NULLABLE_DTYPES, series_of
@@ -19,7 +17,7 @@ MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
 _CHECKED_AT_ONCE = 128  # So few lists are freed before the garbage collector has to look at them.
 
 
-def from_pandas(frame: Any, key_fields: Collection[str] = ()) -> tuple[Any, dict[str, Any]]:
+def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
     """Return a table, and the notes that `to_pandas` needs. Row numbers are not a column."""
     notes: dict[str, Any] = {}
     labels = list(frame.index.names)
@@ -38,15 +36,7 @@ def from_pandas(frame: Any, key_fields: Collection[str] = ()) -> tuple[Any, dict
         else:
             frame = frame.reset_index()
             notes["index"] = dict(zip(map(str, frame.columns), labels, strict=False))
-    elif not frame.index.equals(library("pandas", "pandas").RangeIndex(len(frame))):
-        warn(
-            "the frame's index is not written, since it has integers and no name: keep it with "
-            'frame.rename_axis("id"), or drop it with frame.reset_index(drop=True)'
-        )
     columns = [_array(str(name), column) for name, column in frame.items()]
-    for (name, column), array in zip(frame.items(), columns, strict=True):
-        if str(name) in key_fields and pa.types.is_decimal(array.type):
-            _check_digits(str(name), column, array.type.scale)
     dtypes = {str(name): _noted_dtype(column) for name, column in frame.items()}
     if noted := {name: dtype for name, dtype in dtypes.items() if dtype}:
         notes["dtypes"] = noted
@@ -68,18 +58,6 @@ def _array(name: str, column: Any) -> Any:
     except (TypeError, ValueError, OverflowError, NotImplementedError) as error:
         raise TypeError(f"column {name}: {error}; convert it, e.g. with astype(str)") from None
     return array
-
-
-def _check_digits(name: str, keys: Any, scale: int) -> None:
-    """Arrow gives all decimals of a column the same places, so a key depends on the other rows."""
-    for key in keys:
-        if isinstance(key, Decimal) and key.is_finite() and f"{key:f}" != f"{key:.{scale}f}":
-            log_once(
-                f"the key {key:f} in column {name!r} is written as {key:.{scale}f}, like the "
-                "frame's longest decimal, so another write may give it another partition: "
-                "convert the column with astype(str), or give all keys the same number of places"
-            )
-            return
 
 
 def _is_untyped(column: Any) -> bool:

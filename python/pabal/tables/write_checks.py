@@ -1,68 +1,37 @@
-"""Warns of records that the brokers accept, but that are hardly what the caller meant."""
+"""Checks the records of a write against their topic, before they are sent."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
 
 from pabal._base.notices import warn
-from pabal._base.real_time import since_1970
-from pabal.errors import TopicAuthorizationFailedError
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.registry_formats import SCHEMA_IDS
-from pabal.tables.chunks import Chunk, Recipe
+from pabal.tables.chunks import Chunk, Recipe, refusal
+from pabal.tables.record_times import TimeCheck
 
 _REGISTRY_SECONDS = 2.0
 _SERIALIZERS = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JsonSchema"}
-# The years from 1973 to 2286 in other units than milliseconds.
-_OTHER_UNITS = {
-    "seconds": range(10**8, 10**10),
-    "microseconds": range(10**14, 10**16),
-    "nanoseconds": range(10**17, 10**19),
-}
 
 
-def watching_times(
-    chunks: Iterable[Chunk], recipe: Recipe, config: Mapping[str, str]
-) -> Iterator[Chunk]:
-    """Yield the records, and warn if their own timestamps have another unit, or have expired."""
-    oldest, topic, chunks = math.inf, recipe.topic, iter(chunks)
+def checking_times(chunks: Iterable[Chunk], recipe: Recipe, check: TimeCheck) -> Iterator[Chunk]:
+    """Yield the records, but raise a `ValueError` before a chunk with a time that is refused."""
+    start = 0
     for chunk in chunks:
-        times = chunk.timestamps or ()
-        if chunk.rest:  # Its times are known only after it was sent.
-            yield chunk
-            times = [*times, *chunk.rest.time_range()]
-        has_warned = _warns_of_unit(times, recipe)
-        if not chunk.rest:
-            yield chunk
-        if has_warned:
-            yield from chunks
-            return
-        oldest = min([oldest, *times])
-    if oldest == math.inf:
-        return
-    with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to see settings.
-        settings = dict(config.items())
-        is_expired = 0 <= int(settings.get("retention.ms", -1)) < since_1970() * 1000 - oldest
-        if settings.get("message.timestamp.type") == "LogAppendTime":
-            warn(f"{topic} replaces the timestamps, since message.timestamp.type is LogAppendTime")
-        elif is_expired and "delete" in settings.get("cleanup.policy", ""):
-            warn(
-                f"some timestamps are older than the retention of {topic}, so the brokers may "
-                'delete these records at any moment: set topic.config["retention.ms"] = -1'
-            )
-
-
-def _warns_of_unit(times: Sequence[int], recipe: Recipe) -> bool:
-    for unit, span in _OTHER_UNITS.items() if times and recipe.timestamp else ():
-        if min(times) in span and max(times) in span:
-            warn(
-                f"field {recipe.timestamp} seems to count {unit}, but {times[0]} is taken for "
-                "milliseconds since 1970: convert it to milliseconds or to a datetime"
-            )
-            return True
-    return False
+        times, allowed = chunk.timestamps or (), range(0)
+        for index, time in enumerate(times):
+            if time in allowed:
+                continue
+            try:
+                allowed = check.allowed_around(time, is_number=recipe.has_numeric_times)
+            except ValueError as error:
+                raise refusal(recipe, start + index, error) from None
+            if index == 0 and min(times) in allowed and max(times) in allowed:
+                break
+        if chunk.rest and times:  # Its next record with another time begins a chunk.
+            chunk.rest.limit_times(allowed.start, allowed.stop)
+        yield chunk
+        start = chunk.rest.count if chunk.rest else start + len(chunk.values)
 
 
 def watching_formats(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:

@@ -1,43 +1,32 @@
-"""Sends whatever `pabal.Topic.write` takes, and waits for the brokers."""
+"""Turns whatever `pabal.Topic.write` takes into chunks of records."""
 
 from __future__ import annotations
 
 import io
 import itertools
 import os
-import re
-from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sized
-from contextlib import ExitStack
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from datetime import date
-from functools import lru_cache, partial
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from pabal._base import ending
 from pabal._base.frame_values import column_items
-from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.descriptions import TopicDescription
-from pabal.errors import KafkaError
-from pabal.producer import BulkDelivery, Headers, Producer, core_of
-from pabal.rows import changes
 from pabal.rows.column_types import NULL
 from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.settings import Partitioner
 from pabal.tables.chunks import (
-    CHUNK_ROWS,
     Chunk,
     Recipe,
     chunks_of_stream,
     chunks_of_values,
     milliseconds,
 )
-
-_INDEX = re.compile(r"(?<=\(at index )\d+|(?<=the records from index )\d+")
+from pabal.tables.key_format import KeyFormat
 
 
 def chunks_of(
@@ -86,9 +75,15 @@ def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -
     if listed and listed[0].rest:
         yield from _stream_with_keys(listed[0], chunks, encoded)
         return
-    encoded, listed = list(encoded), [*listed, *chunks]
-    if len(encoded) != (count := sum(len(chunk.values) for chunk in listed)):
-        raise ValueError(f"write() got {counted(len(encoded), 'key')} for {counted(count, 'row')}")
+    listed += chunks
+    count = sum(len(chunk.values) for chunk in listed)
+    is_sized = isinstance(encoded, list)
+    encoded = list(itertools.islice(encoded, None if is_sized else count + 1))
+    if len(encoded) != count:
+        given = (
+            counted(len(encoded), "key") if is_sized or len(encoded) < count else "too many keys"
+        )
+        raise ValueError(f"write() got {given} for {counted(count, 'row')}")
     start = 0
     for chunk in listed:
         yield chunk._replace(keys=encoded[start : start + len(chunk.values)])
@@ -127,7 +122,7 @@ def with_time(chunks: Iterable[Chunk], time: date) -> Iterator[Chunk]:
 
 def naming_key(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:
     """Yield records that have new keys, with a header that says which fields these hold."""
-    fields = () if recipe.key_serializer else recipe.key_fields
+    fields = recipe.declared_key()
     named = Layout(key=dict.fromkeys(fields, NULL)).headers()
     outdated = (KEY, KEY_COLUMNS, SCHEMA_IDS["key"])
     for chunk in chunks:
@@ -145,11 +140,6 @@ def labels_of(data: Any) -> list[object] | None:
         return [dict(zip(names, labels, strict=True)) for labels in index]
     if index.name is not None or index.dtype.kind not in "iu":
         return column_items(index, "index")
-    if index.tolist() != list(range(len(index))):
-        warn(
-            "the index of the series is not written, since it has integers and no name: keep it "
-            "with keys=series.index, or drop it with series.reset_index(drop=True)"
-        )
     return None
 
 
@@ -168,6 +158,23 @@ def _turns(_name: str, _topic_id: str) -> Iterator[int]:
     return itertools.count()
 
 
+def following_hash(
+    settings: Mapping[str, Any],
+    chunks: Iterable[Chunk],
+    key_format: Callable[[], KeyFormat],
+    *,
+    has_keys: bool,
+) -> tuple[Mapping[str, Any], Iterable[Chunk]]:
+    """Return settings with the topic's partitioner if the records have keys, and the same chunks.
+
+    Without ``has_keys``, the first chunk tells: records that were read bring their own.
+    """
+    first = [] if has_keys else list(itertools.islice(chunks := iter(chunks), 1))
+    if has_keys or any(key for chunk in first for key in chunk.keys or ()):
+        settings = {"partitioner": key_format().partitioner, **settings}
+    return settings, itertools.chain(first, chunks)
+
+
 def lingering(settings: Mapping[str, Any], data: object) -> Mapping[str, Any]:
     """Return the producer's settings. Unless the rows are a stream, its batches wait to be filled.
 
@@ -177,111 +184,6 @@ def lingering(settings: Mapping[str, Any], data: object) -> Mapping[str, Any]:
     is_stream = isinstance(data, Iterable) and not (isinstance(data, Sized) or is_frame(data))
     is_chosen = any(name.startswith(("linger", "delivery")) for name in settings)
     return settings if is_stream or is_chosen else {**settings, "linger_ms": 1000}
-
-
-def send(
-    settings: Mapping[str, Any],
-    topic: str,
-    chunks: Iterable[Chunk],
-    partition: int | None,
-    headers: Headers | None,
-) -> tuple[int, changes.Headers]:
-    """Wait for the brokers. Return the number of records, and the headers of the last chunk."""
-    common: list[Any] = list(headers.items() if isinstance(headers, Mapping) else headers or ())
-    has_begun = False
-    own: changes.Headers = ()
-    with ExitStack() as stack:
-        producer = stack.enter_context(Producer(**settings))
-        if is_atomic := bool(settings.get("transactional_id")):
-            stack.enter_context(producer.transaction())
-        needs_python = callable(settings.get("partitioner")) or bool(settings.get("tracing"))
-        sender = _Sender(producer, topic, partition, common, needs_python, is_atomic)
-        try:
-            for chunk in chunks:
-                has_begun, own = True, chunk.headers
-                sender.send(chunk)
-            sender.finish()
-        except BaseException as error:
-            if has_begun and not is_atomic and not isinstance(error, KafkaError):
-                _note_sent_rows(error, topic, sender.count)
-            raise
-    return sender.count, own
-
-
-def _note_sent_rows(error: BaseException, topic: str, count: int) -> None:
-    unfinished = f"write() did not finish, but may have written rows to {topic}"
-    after = f"(after {counted(count, 'row', commas=True)} had been sent)"
-    if type(error) in (TypeError, ValueError) and len(error.args) == 1:
-        error.args = (f"{error} {after}",) if count else error.args
-    elif isinstance(error, Exception):  # Its text need not come from its arguments.
-        ending.note(error, f"{unfinished} {after}")
-    else:  # Ctrl-C may come in the middle of a chunk.
-        ending.note(error, unfinished)
-
-
-@dataclass
-class _Sender:
-    """Hands chunks to a producer, and raises the error of a delivery soon after it has failed."""
-
-    producer: Producer
-    topic: str
-    partition: int | None
-    common: changes.Headers  # The first headers of each record.
-    needs_python: bool  # The producer has a partitioner in Python, or traces its calls.
-    is_atomic: bool
-    count: int = 0  # The records that the producer has taken.
-    pending: deque[BulkDelivery] = field(default_factory=deque)
-
-    def send(self, chunk: Chunk) -> None:
-        if chunk.rest and self.is_atomic:
-            # A transaction's time runs from its first record, and nobody sees that one any sooner.
-            for part in (chunk, chunk.taken(CHUNK_ROWS)):
-                self._send_lists(part)
-            return
-        self._send_lists(chunk)
-        if chunk.rest and self.needs_python:
-            while (part := chunk.taken(1)).values:
-                self._send_lists(part)
-        elif chunk.rest:
-            send, headers = core_of(self.producer).send_run, partial(self._headers, chunk)
-            try:
-                is_sent = send(self.topic, chunk.rest, self.partition, headers(None), headers)
-            finally:
-                self.count = chunk.rest.count
-            if not is_sent:
-                self.finish()
-
-    def finish(self) -> None:
-        self.producer.flush()
-        for delivery in self.pending:
-            delivery.result()
-
-    def _headers(self, chunk: Chunk, types: changes.Headers | None) -> changes.Headers:
-        return [*self.common, *chunk.headers_with(types)]
-
-    def _send_lists(self, chunk: Chunk) -> None:
-        is_split = self.needs_python and chunk.other_types
-        for part in chunk.uniform_parts() if is_split else [chunk]:
-            try:
-                self.pending.append(self._delivery_of(part))
-            except KafkaError as error:  # Its indexes count from the start of the part.
-                error.args = (_INDEX.sub(lambda at: str(self.count + int(at[0])), str(error)),)
-                raise
-            self.count += len(part.values)
-            while self.pending and self.pending[0].done():
-                self.pending.popleft().result()
-
-    def _delivery_of(self, chunk: Chunk) -> BulkDelivery:
-        options: dict[str, Any] = {
-            "keys": chunk.keys,
-            "partition": self.partition,
-            "timestamps": chunk.timestamps,
-            "headers": self._headers(chunk, None),
-        }
-        if not chunk.other_types:
-            return self.producer.send_many(self.topic, chunk.values, **options)
-        options |= {"other_headers": chunk.other_types, "complete": partial(self._headers, chunk)}
-        return core_of(self.producer).send_many(self.topic, list(chunk.values), **options)
 
 
 def is_frame(data: object) -> bool:

@@ -99,14 +99,16 @@ def test_schemas_let_decimals_and_times_be_compared_by_value(replayed, mode, tab
     ("table", "columns"),
     [("renamed_key", "(day, id) and (day, order_id)"), ("shorter_key", "(day, id) and (id)")],
 )
-def test_a_key_with_other_columns_is_named(replayed, mode, table, columns, caplog):
-    replayed(mode, table)[0].count(**LATEST)
-    assert f"the keys of changes have different columns: {columns}." in caplog.text
+def test_a_key_with_other_columns_is_refused(replayed, mode, table, columns):
+    topic = replayed(mode, table)[0]
+    with pytest.raises(pabal.errors.PabalError, match=re.escape(f"different columns: {columns}.")):
+        topic.count(**LATEST)
+    assert topic.count(**LATEST, key_deserializer="bytes") > 0
 
 
-def test_a_key_that_is_not_only_wider_is_named(replayed, caplog):
-    replayed(MODES[0], "zoned_key")[0].count(latest=True)
-    assert "different types of 'day': timestamp and timestamptz" in caplog.text
+def test_a_key_that_is_not_only_wider_is_refused(replayed):
+    with pytest.raises(pabal.errors.PabalError, match="types of 'day': timestamp and timestamptz"):
+        replayed(MODES[0], "zoned_key")[0].count(latest=True)
 
 
 @pytest.mark.parametrize(

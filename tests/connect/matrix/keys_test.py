@@ -80,6 +80,9 @@ class Trial:
     def dicts(self, rows):
         self.topic.write(rows, key=self.names)
 
+    def bare_keys(self, rows):
+        self.topic.write(rows, key=lambda row: str(row["id"]).encode())
+
     def csv_file(self, rows):
         self.topic.write(self._csv(rows), key=self.names)
 
@@ -235,22 +238,19 @@ def test_one_key_of_another_spelling_is_found_among_many(cluster, caplog, stray)
 
 
 @pytest.mark.parametrize("key", ["id", ["id", "n"]])
-def test_numbers_that_differ_stay_numbers_with_their_keys(cluster, tmp_path, caplog, key):
-    (path := tmp_path / "floats.csv").write_text("id,n\n1.0,1\n2.5,2\n2.25,3\nNA,4\n")
-    rows = [{"id": number, "n": n} for n, number in enumerate([1.0, 2.5, 2.25, None], 1)]
+def test_fractions_without_padding_stay_numbers_with_their_keys(cluster, tmp_path, key):
+    (path := tmp_path / "floats.csv").write_text("id,n\n1,1\n2.5,2\n2.25,3\n")
+    rows = [{"id": number, "n": n} for n, number in enumerate([1.0, 2.5, 2.25], 1)]
     of_file, of_dicts = (cluster.create_topic(next(NAMES), partitions=1) for _ in range(2))
-    with pytest.warns(RuntimeWarning, match="'NA' are null") as caught:
-        of_file.write(path, key=key)
+    of_file.write(path, key=key)
     of_dicts.write(rows, key=key)
     assert (of_file.read().values, of_file.read().keys) == (rows, of_dicts.read().keys)
-    assert len(caught) == 1
-    assert "the key '1.0' equals one without the last zero" in caplog.text
 
 
 def test_two_keys_that_are_one_number_are_found_in_a_long_file(cluster, tmp_path):
     cells = [*(f"{number}.1" for number in range(20_000)), "345.10"]
     (path := tmp_path / "codes.csv").write_text("id\n" + "\n".join(cells))
-    with pytest.warns(RuntimeWarning, match=r"'345\.1' and '345\.10'.* other partitions"):
+    with pytest.warns(RuntimeWarning, match=r"stays text, because of '345\.10'"):
         (topic := cluster.create_topic(next(NAMES))).write(path, key="id")
     assert sorted(topic.read(latest=True).keys) == sorted(cells)
 
@@ -272,7 +272,7 @@ def test_a_running_program_warns_and_goes_on(cluster, worker, tmp_path, caplog, 
     program = trial.program("running", trial.row_class, key=key)
     program.run(until="end")
     with program.start() as running:
-        trial.fill("dicts", trial.keys[:1])
+        trial.fill("bare_keys", trial.keys[:1])
         running.wait_until_caught_up()
     assert words in caplog.text
     mended = trial.program("running", trial.row_class, key="id", time=record.timestamp)
@@ -282,7 +282,7 @@ def test_a_running_program_warns_and_goes_on(cluster, worker, tmp_path, caplog, 
 @pytest.mark.parametrize("key", [None, "id"])
 def test_a_stream_that_is_grouped_by_its_key_warns(cluster, worker, tmp_path, caplog, key):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
-    for writer in ("producer", "dicts"):
+    for writer in ("producer", "bare_keys"):
         trial.fill(writer, trial.keys)
     program = cluster.streams(trial.topic.name, application_server="off")
     rows = program.stream(trial.topic.name, trial.row_class, key=key)

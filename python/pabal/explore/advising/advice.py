@@ -117,7 +117,7 @@ def advise(
     )
     counts = inquiry.counts_of(partitions)
     rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
-    rows = inquiry.data_of(data, options)
+    rows = inquiry.data_of(data, options, keys)
     time = None if time is None else key_columns.columns_of(time, rows, "the time")
     partitioner = partitioner or (rows.live.partitioner if rows.live else "java")
     writer = hashing.Writer(

@@ -104,8 +104,8 @@ class Dataset:
         return sizes
 
 
-def dataset_of(data: Any, options: Mapping[str, Any]) -> Dataset:
-    """Return the rows of a frame, a file or an iterable of dicts."""
+def dataset_of(data: Any, options: Mapping[str, Any], key_names: Iterable[str] = ()) -> Dataset:
+    """Return the rows of a frame, a file or an iterable of dicts, with keys as `write` has them."""
     for name in options.keys() - FileOptions.__annotations__.keys():
         known = [*FileOptions.__annotations__, "keys", "time", "order", "work", "max_wait"]
         raise TypeError(f"advise() has no argument {name!r}{hint('advise', name, known)}")
@@ -120,9 +120,10 @@ def dataset_of(data: Any, options: Mapping[str, Any]) -> Dataset:
         name = data.name if is_file else "the rows"
         if isinstance(data, Iterable) and not isinstance(data, Sized | IOBase):
             data = list(data)  # Otherwise each row would be a chunk.
-        reader = FrameReader(
-            held := HeldChunks(name, chunks_of(data, Recipe(name), options)), metadata=False
-        )
+        recipe = Recipe(name)
+        recipe.csv_keys = list(key_names)
+        held = HeldChunks(name, chunks_of(data, recipe, options))
+        reader = FrameReader(held, metadata=False)
         reader.learn(held)
         return Dataset(reader.to_arrow())
     if library_of(type(data)) == "polars":

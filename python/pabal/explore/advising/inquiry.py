@@ -181,7 +181,7 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
     return Inquiry(writer, model, ordered, ranked, notes + spelling_notes(data, listed), keyless)
 
 
-def data_of(given: object, options: Any) -> Dataset:
+def data_of(given: object, options: Any, keys: object = None) -> Dataset:
     """Return the rows of a topic, a frame or a file."""
     if isinstance(given, Topic):
         for name in options.keys() - set(_TOPIC_OPTIONS):
@@ -190,10 +190,16 @@ def data_of(given: object, options: Any) -> Dataset:
             )
         data = sample_of(scan_of(given, options), given.partitions)
     else:
-        data = dataset_of(given, options)
+        data = dataset_of(given, options, _names_in(keys))
     if not len(data):
         raise ValueError(" ".join(["the data has no rows to advise on.", *data.notes]))
     return data
+
+
+def _names_in(keys: object) -> list[str]:
+    if isinstance(keys, list | tuple):
+        return [name for key in keys for name in _names_in(key)]
+    return [keys] if isinstance(keys, str) else []
 
 
 def goal_of(work: Duration, max_wait: Duration | None, growth: float, new_keys: bool) -> Goal:

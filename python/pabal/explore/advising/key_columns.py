@@ -51,7 +51,7 @@ def plausible(data: Dataset, time: Columns) -> tuple[list[Columns], list[str]]:
 def spelling_notes(data: Dataset, keys: list[Columns]) -> list[str]:
     """Return a caution for each column of these keys whose text its values do not determine."""
     return [
-        f"The fractions in {name} are hashed as a frame has them. A file or a client that spells "
+        f"The fractions in {name} are hashed as a frame has them. A client that spells "
         "9.5 as 9.50 gets other partitions; to keep a spelling, read the column as text."
         for name in sorted({name for columns in keys for name in columns})
         if pa.types.is_floating(data.sample[name].type) and _has_fractions(data.sample[name])

@@ -1,0 +1,100 @@
+"""Learns from a topic's newest keys how its writers spell them, and which hash places them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from pabal import _requests
+from pabal._base.arguments import LOG_END
+from pabal._base.json_writing import ExactNumber
+from pabal._client.placement import explain
+from pabal._requests import Client
+from pabal.descriptions import TopicDescription
+from pabal.errors import TopicAuthorizationFailedError
+from pabal.records import Record
+from pabal.rows.json_values import from_json
+from pabal.settings import PartitionerName
+from pabal.tables.key_spelling import Spelling, spelling_in
+
+_SAMPLE_COUNT = 200
+_SAMPLE_BYTES = 1 << 20
+_SECONDS = 30.0
+_TELLING_COUNT = 20  # So many different keys show a format that a few more records do not change.
+
+
+class KeyFormat(NamedTuple):
+    """What the keys of a topic clearly show. By default, they show nothing."""
+
+    spelling: Spelling | None = None
+    partitioner: PartitionerName = "sticky"
+    # The key's fields whose rows have numbers such as 250.0. In a CSV file, they stay numbers.
+    padded_fields: frozenset[str] = frozenset()
+
+
+class KeySampler:
+    """Samples the newest keys of a topic again when other writers may have changed their format."""
+
+    def __init__(self) -> None:
+        self._format = KeyFormat()
+        self._partition_count = 0
+        self._valid_sizes = range(0)  # Sums of the log end offsets.
+
+    def format_of(
+        self, topic: TopicDescription, client: Client, login: Mapping[str, Any]
+    ) -> KeyFormat:
+        """Return the format of the keys in the partitions that have a leader."""
+        led = [one.index for one in topic.partitions if one.leader >= 0]
+        with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to read.
+            ends = _requests.offsets.of_topic(client.within(_SECONDS), topic.name, LOG_END, led)
+            size, count = sum(ends.values()), len(topic.partitions)
+            if size in self._valid_sizes and count == self._partition_count:
+                return self._format
+            self._partition_count, self._valid_sizes = count, range(0)
+            records = _newest(topic.name, [at for at in led if ends[at]], login)
+            self._format = _format_of(records, count)
+            is_telling = len({record.key for record in records}) >= _TELLING_COUNT
+            self._valid_sizes = range(size, 2 * size if is_telling else size + 1)
+        return self._format
+
+    def note_written(self, count: int) -> None:
+        """Note records that were written in the format, and so do not change it."""
+        if self._format.spelling:
+            sizes = self._valid_sizes
+            self._valid_sizes = range(sizes.start + count, sizes.stop + count)
+
+
+def _newest(topic: str, partitions: list[int], login: Mapping[str, Any]) -> list[Record]:
+    if not partitions:
+        return []
+    from pabal.search.topic_search import newest  # A write without keys does not need it.
+
+    options: dict[str, Any] = {**login, "max_bytes": _SAMPLE_BYTES, "timeout": _SECONDS}
+    found = newest(topic=topic, limit=_SAMPLE_COUNT, partitions=partitions, **options)
+    return [record for record in found if record.key]
+
+
+def _format_of(records: Sequence[Record], partition_count: int) -> KeyFormat:
+    spelling = spelling_in(records)
+    found = KeyFormat(spelling, padded_fields=_padded(records, spelling.names if spelling else ()))
+    if partition_count == 1:
+        return found
+    places = sorted({(record.key or b"", record.partition) for record in records})
+    match explain(places, partition_count):
+        case [(name, count)], True if name != "java" and count == partition_count:
+            return found._replace(partitioner=name)
+    return found
+
+
+def _padded(records: Sequence[Record], names: Sequence[str]) -> frozenset[str]:
+    found = set()
+    for record in records if names else ():
+        with suppress(ValueError, TypeError, LookupError):  # A value need not be a row.
+            row = from_json(record.value or b"")
+            found |= {name for name in names if _is_padded(row[name])}
+    return frozenset(found)
+
+
+def _is_padded(value: object) -> bool:
+    return isinstance(value, ExactNumber) or (isinstance(value, float) and value.is_integer())

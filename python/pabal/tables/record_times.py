@@ -1,0 +1,96 @@
+"""Refuses the timestamps that would destroy their records, or that plainly have another unit."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime, timezone
+
+from pabal._base.notices import warn
+from pabal.errors import TopicAuthorizationFailedError
+
+_ALL = range(2**63 - 1)
+# Dates since the year 2000 in other units. As milliseconds, they are before March 1970, or after
+# the year 5000.
+_OTHER_UNITS = {
+    "seconds": range(946_684_800, 4_102_444_800),
+    "microseconds": range(10**14, 10**17),
+    "nanoseconds": range(10**17, _ALL.stop),
+}
+_SMALL = 10**8  # Times that begin below this are a test's, and may run on through any unit.
+
+
+class TimeCheck:
+    """Checks the timestamps that a caller gives to the records of one topic.
+
+    Parameters
+    ----------
+    topic : str
+        The topic's name.
+    config : mapping
+        Its settings. They are read at the first timestamp.
+    now : int
+        The brokers' time, in milliseconds since 1970.
+    way_out : str
+        The argument that turns the check off.
+
+    Examples
+    --------
+    >>> check = TimeCheck("orders", {}, 1_800_000_000_000, "check_times=False")
+    >>> check.allowed_around(1_800_000_000, is_number=True)
+    Traceback (most recent call last):
+    ValueError: the time 1800000000 looks like seconds since 1970, ...
+    """
+
+    def __init__(self, topic: str, config: Mapping[str, str], now: int, way_out: str) -> None:
+        self._topic = topic
+        self._config = config
+        self._now = now
+        self._way_out = way_out
+        self._earliest: int | None = None  # The first timestamp that the topic keeps.
+        self._units = dict(_OTHER_UNITS)
+
+    def allowed_around(self, time: int, *, is_number: bool) -> range:
+        """Return a range of allowed timestamps that has this one, or raise a `ValueError`.
+
+        ``is_number`` says that the caller gave a number, which may have another unit.
+        """
+        if self._earliest is None:
+            self._earliest = self._earliest_kept()
+            if time < _SMALL:
+                del self._units["seconds"]
+        start, stop = self._earliest, _ALL.stop
+        for unit, span in self._units.items() if is_number else ():
+            if time in span:
+                raise ValueError(
+                    f"the time {time} looks like {unit} since 1970, but a record's timestamp "
+                    f"counts milliseconds{self._fate(time)}; convert it, or pass {self._way_out}"
+                )
+            if time < span.start:
+                stop = min(stop, span.start)
+            else:
+                start = max(start, span.stop)
+        if time < self._earliest:
+            shown = datetime.fromtimestamp(time / 1000, timezone.utc)
+            raise ValueError(
+                f"the time {shown:%Y-%m-%d %H:%M:%S} UTC is too old{self._fate(time)}; give the "
+                f"topic a longer retention (retention.ms=-1 keeps all), or pass {self._way_out}"
+            )
+        return range(start, stop)
+
+    def _fate(self, time: int) -> str:
+        if time >= (self._earliest or 0):
+            return ""
+        return f": the retention of {self._topic} would delete the record at once"
+
+    def _earliest_kept(self) -> int:
+        try:
+            settings = dict(self._config.items())
+        except TopicAuthorizationFailedError:  # A writer need not be allowed to see settings.
+            return 0
+        if settings.get("message.timestamp.type") == "LogAppendTime":
+            name = self._topic
+            warn(f"{name} replaces the timestamps, since message.timestamp.type is LogAppendTime")
+            return 0
+        retention = int(settings.get("retention.ms", -1))
+        expires = retention >= 0 and "delete" in settings.get("cleanup.policy", "")
+        return max(0, self._now - retention) if expires else 0

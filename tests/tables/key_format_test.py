@@ -1,0 +1,172 @@
+"""New keys are spelled and placed like those that a topic has, and `latest=True` finds them."""
+
+import json
+import random
+import subprocess
+import sys
+
+import pandas as pd
+import polars as pl
+import pytest
+
+from pabal import explore
+from pabal.errors import PabalError
+from pabal.serializers import integer_serializer, json_serializer, long_serializer
+from support.seed import SEED, seeds
+
+SCHEMA = {"type": "struct", "fields": [{"type": "int32", "field": "id"}], "name": "shop.Key"}
+SPELLINGS = {
+    "bare": ("id", lambda row: str(row["id"])),
+    "object": ("id", lambda row: json_serializer({"id": row["id"]})),
+    "spaced": ("id", lambda row: json.dumps({"id": row["id"]})),
+    "text in an object": ("id", lambda row: json_serializer({"id": str(row["id"])})),
+    "envelope": ("id", lambda row: json.dumps({"schema": SCHEMA, "payload": {"id": row["id"]}})),
+    "quoted": ("shop", lambda row: json.dumps(row["shop"])),
+    "integer": ("id", lambda row: integer_serializer(row["id"])),
+    "long": ("id", lambda row: long_serializer(row["id"])),
+    "array": (["id", "shop"], lambda row: json_serializer([row["id"], row["shop"]])),
+    "reordered": (["id", "shop"], lambda row: json.dumps({"shop": row["shop"], "id": row["id"]})),
+}
+ROWS = [{"id": number, "shop": f"a, b:{number}"} for number in range(-3, 37)]
+
+
+def fill(cluster, topic, key_of, **settings):
+    with cluster.producer(**settings) as producer:
+        for row in ROWS:
+            producer.send(topic, row, key=key_of(row))
+
+
+def places(topic):
+    return {(row.key, row.partition) for row in topic.read(key_deserializer="bytes")}
+
+
+@pytest.mark.parametrize("partitioner", ["java", "librdkafka", "fnv1a"])
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_every_form_of_data_follows_another_writer(cluster, wide, tmp_path, spelling, partitioner):
+    key, key_of = SPELLINGS[spelling]
+    fill(cluster, wide, key_of, partitioner=partitioner)
+    stored, frame = places(wide), pl.DataFrame(ROWS)
+    frame.write_csv(path := tmp_path / "rows.csv")
+    for data in (ROWS, iter(ROWS), frame, pd.DataFrame(ROWS), path):
+        wide.write(data, key=key)
+    keys = frame[key].to_list() if isinstance(key, str) else frame.to_dicts()
+    wide.write([None] * len(keys), keys=keys)
+    assert places(wide) == stored
+    assert wide.partition_for(keys[0]) == wide.read(f"id == {ROWS[0]['id']}")[0].partition
+
+
+def test_the_command_follows_too(cluster, wide):
+    fill(cluster, wide, SPELLINGS["spaced"][1], partitioner="librdkafka")
+    stored, lines = places(wide), "".join(json.dumps(row) + "\n" for row in ROWS)
+    command = ["produce", wide.name, "--key", "id", "-b", cluster.bootstrap_servers]
+    subprocess.run([sys.executable, "-m", "pabal", *command], input=lines, text=True, check=True)
+    assert (places(wide), len(wide)) == (stored, 2 * len(ROWS))
+
+
+@pytest.mark.parametrize("given", [list, iter])
+def test_records_that_were_read_keep_their_partitions(cluster, wide, given):
+    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
+    stored, rows = places(wide), wide.read()
+    cluster.topic(wide.name).write(given(rows))
+    wide.write([None] * len(rows), keys=rows.keys)
+    assert places(wide) == stored
+
+
+def test_what_the_caller_chooses_wins(cluster, wide):
+    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
+    stored = places(wide)
+    wide.write(ROWS, key="id", key_serializer="json", partitioner="java")
+    keys = [b"%d" % row["id"] for row in ROWS]
+    assert places(wide) - stored == set(zip(keys, explore.partitions_for(keys, 4), strict=True))
+
+
+def test_a_key_of_other_fields_or_of_bytes_stays_as_it_is(topic):
+    topic.write([1], keys=[{"id": 1}])
+    topic.write([{"guest": 2}], key="guest")
+    assert topic.tail(1).keys == ["2"]
+    topic.clear()
+    topic.write([1], keys=[{"id": 1}])
+    topic.write([2, 3], keys=[b"2", {"guest": 3}])
+    assert topic.tail(2).keys == ["2", '{"guest":3}']
+
+
+def test_keys_of_different_names_are_not_merged(topic):
+    topic.write([0], keys=[1])
+    topic.write([1, 2], keys=[{"user": 1}, {"order": 1}])
+    assert topic.read().keys == ["1", '{"user":1}', '{"order":1}']
+
+
+def test_a_handle_notices_a_writer_that_came_after_its_first_look(cluster, wide):
+    wide.partition_for(1)
+    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
+    stored = places(wide)
+    wide.write(ROWS, key="id")
+    assert places(wide) == stored
+
+
+def test_a_grown_topic_shows_no_hash(cluster, wide):
+    fill(cluster, wide, SPELLINGS["bare"][1], partitioner="librdkafka")
+    wide.add_partitions(7)
+    ids = [row["id"] for row in ROWS]
+    assert list(map(wide.partition_for, ids)) == explore.partitions_for(ids, 7)
+
+
+def test_send_gives_a_key_the_bytes_of_write(cluster, topic):
+    keys = [7, 7.0, 2.5, True, ("a", 1), {"id": 1.0}, pd.Timestamp(0, tz="UTC"), float("nan")]
+    topic.write(["tea"] * len(keys), keys=keys)
+    with cluster.producer() as producer:
+        for key in keys:
+            producer.send(topic, "tea", key=key)
+        producer.send_many(topic, ["tea"] * len(keys), keys=keys)
+    written = ["7", "7", "2.5", "true", '["a",1]', '{"id":1}', "1970-01-01T00:00:00Z", None]
+    assert topic.read().keys == written * 3
+
+
+@pytest.mark.filterwarnings("ignore:.*stays text")
+def test_csv_keys_are_their_cells(topic, tmp_path):
+    files = [["345.1", "17.5"], ["345.10"], ["250.0", "NA"], ["250"]]
+    for cells in files:
+        (path := tmp_path / "codes.csv").write_text("code,n\n" + ",1\n".join([*cells, ""]))
+        topic.write(path, key="code")
+    assert topic.read(latest=True).keys == [cell for cells in files for cell in cells]
+
+
+def test_csv_keys_that_a_topic_has_as_numbers_keep_their_bytes(topic, tmp_path):
+    topic.write([{"code": 250.0}], key="code")
+    (path := tmp_path / "codes.csv").write_text("code,n\n250.0,1\n")
+    topic.write(path, key="code")
+    assert topic.read().keys == ["250", "250"]
+
+
+@pytest.mark.parametrize("seed", seeds(4, of=40, first=SEED))
+def test_latest_takes_the_last_write_after_growth_whatever_its_time(cluster, seed):
+    dice, model = random.Random(seed), {}
+    topic = cluster.create_topic(
+        "stock", dice.randint(1, 4), config={"retention.ms": -1}, replace=True
+    )
+    partitioner = dice.choice(["java", "librdkafka"])
+    for turn in range(turns := dice.randint(2, 3)):
+        if turn:
+            topic.add_partitions(topic.partitions + dice.randint(1, 3))
+        # After a second growth, only the time tells whether a key has come back to a partition.
+        day = f"2020-01-0{dice.randint(1, 2) if turns == 2 else turn + 1}"
+        rows = [{"id": key, "turn": turn, "day": day} for key in dice.sample(range(150), 120)]
+        topic.write(rows, key="id", time="day", partitioner=partitioner)
+        model |= {row["id"]: turn for row in rows}
+    assert {row["id"]: row["turn"] for row in topic.read(latest=True)} == model
+
+
+def test_latest_trusts_the_time_of_a_producer_that_has_not_seen_the_growth(wide):
+    for second, count in enumerate([4, 3]):
+        for key, partition in enumerate(explore.partitions_for(range(30), count)):
+            wide.write({"id": key, "at": second}, key="id", time="at", partition=partition)
+    assert {row["at"] for row in wide.read(latest=True)} == {1}
+
+
+def test_latest_refuses_versions_that_nothing_orders(wide):
+    for partition in (2, 0):
+        rows = [{"id": number, "at": 1} for number in range(20)]
+        wide.write(rows, key="id", time="at", partition=partition)
+    with pytest.raises(PabalError, match=r"20 keys .* same timestamp.* partition="):
+        wide.read(latest=True)
+    assert wide.count(latest=True, partition=0) == 20
