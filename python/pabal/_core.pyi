@@ -561,9 +561,21 @@ class Producer:
         timestamps: list[Any] | None,
         wait: bool = True,
         headers: Any = None,
-        other_headers: list[Any] | None = None,
-        complete: Callable[[Any], object] | None = None,
     ) -> BulkDelivery: ...
+    def send_chunk(
+        self,
+        topic: str,
+        values: list[Any],
+        keys: list[Any] | None,
+        partition: int | list[int] | None,
+        timestamps: list[int] | None,
+        headers: object,
+        other_headers: list[Any] | None,
+        complete: Callable[[Any], object],
+        delivery: BulkDelivery,
+        /,
+    ) -> None: ...
+    def now(self) -> int: ...
     def send_run(
         self,
         topic: str,
@@ -571,10 +583,15 @@ class Producer:
         partition: int | None,
         headers: object,
         complete: Callable[[Any], object],
+        delivery: BulkDelivery,
         /,
     ) -> bool: ...
     def send_arrow(
-        self, topic: str, data: object, partition: int | None, wait: bool = True
+        self,
+        topic: str,
+        data: object,
+        partition: int | Callable[[bytes | None, bytes | None], int] | None,
+        wait: bool = True,
     ) -> BulkDelivery: ...
     def follow(self, time: PolicyTime | None) -> None: ...
     def partitions(self, topic: str, wait: bool = True) -> int: ...
@@ -707,7 +724,11 @@ def merge_records(
     has_sequels: bool = False,
 ) -> RecordList: ...
 
-def json_bytes(value: object, /) -> bytes | None: ...
+def json_bytes(value: object, hook: Callable[[type], object], /) -> bytes: ...
+def json_text(value: object, hook: Callable[[type], object], /) -> str: ...
+def plain_data(value: object, content_of: Callable[[Any], object], /) -> Any: ...
+def ordered_delivery() -> BulkDelivery: ...
+def unacknowledged(delivery: BulkDelivery, /) -> list[tuple[int, int]]: ...
 def with_json_shortcut(parse: Callable[..., Any], /) -> Callable[..., Any]: ...
 
 def list_of_rows(rows: Iterable[Any], /) -> list[Any]: ...
@@ -716,10 +737,14 @@ class RowRecords:
     def __init__(
         self,
         rows: Iterable[object],
-        record_of: Callable[[int, object, object], tuple[bytes | None, bytes | None, int, object]],
-        dump_of: Callable[[int, object], object],
+        record_of: Callable[
+            [int, object, dict[str, Any] | None, bytes | None],
+            tuple[bytes | None, bytes | None, int, object],
+        ],
+        refuse: Callable[[int, BaseException], None],
         key_and_time_of: Callable[[int, object, dict[str, Any]], tuple[bytes | None, int]],
-        shortcut_for: Callable[[type], object] | None,
+        fields_for: Callable[[type], object] | None,
+        hook: Callable[[type], object],
         has_key: bool,
         key_field: str | None,
         time_field: str | None,
@@ -731,7 +756,7 @@ class RowRecords:
     ) -> tuple[list[bytes | None], list[bytes | None], list[int] | None, list[Any] | None]: ...
     def replace_keys(self, keys: Iterator[bytes | None], /) -> None: ...
     def replace_time(self, time: int, /) -> None: ...
-    def time_range(self) -> list[int]: ...
+    def limit_times(self, start: int, stop: int, /) -> None: ...
     @property
     def count(self) -> int: ...
 
@@ -767,7 +792,11 @@ class NewestRecords:
     def histories(self, rows: OffsetSet, /) -> list[tuple[int, list[int]]]: ...
     @property
     def has_deletes(self) -> bool: ...
-    def result(self) -> tuple[OffsetSet, int]: ...
+    def spread_keys(self, most: int, /) -> list[tuple[bytes, int]]: ...
+    def set_growth(
+        self, partitioner: KeyPartitioner, partition_counts: list[int], overlap_ms: int, /
+    ) -> None: ...
+    def result(self) -> tuple[OffsetSet, list[list[int]]]: ...
 
 LAYOUT_HEADERS: tuple[str, ...]
 

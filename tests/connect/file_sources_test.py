@@ -106,24 +106,24 @@ def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> 
         (["1.234", "5"], {"decimal": ","}, [1234, 5], ""),
         (["1.234", "5"], {"decimal": "."}, [1.234, 5], ""),
         (["192.168.100.200"], {}, ["192.168.100.200"], "ambiguous"),
-        (["1,234.5", "7"], {}, [1234.5, 7], "read as 1234.5"),
+        (["1,234.5", "7"], {}, [1234.5, 7], ""),
         (["01/02/2026"], {}, ["01/02/2026"], "date_order"),
         (["01/02/2026"], {"date_order": "mdy"}, ["2026-01-02"], ""),
-        (["01/02/2026", "13/02/2026"], {}, ["2026-02-01", "2026-02-13"], "read as"),
+        (["01/02/2026", "13/02/2026"], {}, ["2026-02-01", "2026-02-13"], ""),
         (["2026-02-30"], {}, ["2026-02-30"], "stays text"),
         (["TRUE", ""], {}, [True, None], ""),
         (['""', '"a\r\nb"'], {}, ["", "a\r\nb"], ""),
         (["1"], {"types": {"x": "text"}}, ["1"], ""),
         (["WAHR", "FALSCH"], {}, [True, False], ""),
-        (["1,200,000", "45,000"], {}, [1200000, 45000], "read as"),
+        (["1,200,000", "45,000"], {}, [1200000, 45000], ""),
         (["612 345 678"], {}, ["612 345 678"], "ambiguous"),
         (["4.00638E+12"], {}, [4006380000000], "dropped digits"),
-        (["1/31/2026 12:05 AM"], {}, ["2026-01-31T00:05:00"], "read as"),
+        (["1/31/2026 12:05 AM"], {}, ["2026-01-31T00:05:00"], ""),
         (["31 Jan 2026", "2026.02.01"], {}, ["2026-01-31", "2026-02-01"], ""),
         (["2026-01-31 14:05:00+09"], {}, ["2026-01-31T05:05:00Z"], ""),
         (["2026-01-31T23:05:00.5-0330"], {}, ["2026-02-01T02:35:00.5Z"], ""),
         (["1/31/26"], {}, ["1/31/26"], "set its type"),
-        (["1/31/26"], {"types": {"x": "date"}}, ["2026-01-31"], "read as"),
+        (["1/31/26"], {"types": {"x": "date"}}, ["2026-01-31"], ""),
         (["$5.00", "12%"], {}, ["$5.00", "12%"], "set its type"),
         (
             ["($1,234.50)", " $-  ", "7.5-", "12%", ".5"],
@@ -132,7 +132,7 @@ def test_every_way_to_save_a_file_gives_the_same_rows(path: Path, form: str) -> 
             "",
         ),
         (["Yes", "0"], {"types": {"x": "boolean"}}, [True, False], ""),
-        (["7 €", "007", "+7"], {"types": {"x": "int16"}}, [7, 7, 7], "read as"),
+        (["7 €", "007", "+7"], {"types": {"x": "int16"}}, [7, 7, 7], ""),
     ],
 )
 def test_a_value_is_changed_only_if_its_meaning_is_certain(
@@ -166,7 +166,7 @@ def test_one_column_shows_how_to_read_another(path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "values", "note"),
     [
-        ("price\n1,5\n2,25\n", [[1.5], [2.25]], "read as"),
+        ("price\n1,5\n2,25\n", [[1.5], [2.25]], ""),
         (
             "item,price\ntea,ask\negg,1\nfig,2\n",
             [["tea", "ask"], ["egg", "1"], ["fig", "2"]],
@@ -174,7 +174,7 @@ def test_one_column_shows_how_to_read_another(path: Path) -> None:
         ),
         ("item,price\nNA,n/a\negg,1\n", [["NA", None], ["egg", 1]], ""),
         ("a\tb\n\t1\n", [[None, 1]], ""),
-        ('a;b\n1,5;"x,\ny,\nz,"\n', [[1.5, "x,\ny,\nz,"]], "read as"),
+        ('a;b\n1,5;"x,\ny,\nz,"\n', [[1.5, "x,\ny,\nz,"]], ""),
         ("item,1/1/2026\ntea,1\n", [["tea", 1]], ""),
         ('"id,item"\n"1,tea"\n', [["1,tea"]], "only one column"),
         ("id,a;b,c\n1,x;y,2\n", [[1, "x;y", 2]], "fits too"),
@@ -417,7 +417,7 @@ def test_a_table_gets_the_rows_with_their_types(pabal_worker: Worker, path: Path
     [
         ("1.1 1.2 1.10", ["1.1", "1.2", "1.10"], "stays text, because of '1.10'"),
         ("1 1.0", ["1", "1.0"], "stays text, because of '1.0'"),
-        ("9.50 9.75", [9.5, 9.75], "set its type to text to keep them apart"),
+        ("9.50 9.75", ["9.50", "9.75"], None),
         ("1 1.25 10", [1, 1.25, 10], None),
     ],
 )

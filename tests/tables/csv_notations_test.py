@@ -58,8 +58,7 @@ def test_what_may_be_a_code_needs_a_declared_type(topic, path, cell):
     path.write_text(f"name,x\na,7\nb,{cell}\n")
     with pytest.warns(RuntimeWarning, match="stays text.*set its type"):
         topic.write(path)
-    with pytest.warns(RuntimeWarning, match="which is read as"):
-        topic.write(path, types={"x": float})
+    topic.write(path, types={"x": float})
     assert [row["x"] for row in topic] == ["7", cell, 7, float(cell)]
 
 

@@ -115,14 +115,6 @@ def test_a_compacted_topic_under_the_clock_of_its_cluster() -> None:
         assert (topic.read().values, topic.offsets()) == ([8, 9, 10], ((0, 11),))
 
 
-def test_times_that_would_mislead_are_warnings(cluster: Cluster) -> None:
-    topic = cluster.create_topic("flights", retention="7d")
-    with pytest.warns(RuntimeWarning, match="older than the retention"):
-        topic.write({"at": "2013-01-01T05:00:00Z"}, time="at")
-    with pytest.warns(RuntimeWarning, match="taken for an offset"):
-        topic.read(since=1_357_000_000_000)
-
-
 def test_a_refused_record_is_named_or_counted(topic: Topic) -> None:
     topic.write(["[1]", "{", "[2]"])
     with pytest.raises(SerializationError, match=f"{topic.name}-0 at offset 1"):
@@ -208,23 +200,10 @@ def test_a_number_finds_keys_in_text_and_in_binary(topic: Topic) -> None:
     assert topic.read(key=7, key_deserializer=bytes).values == [1, 2]
 
 
-def test_keys_of_another_partitioner_are_a_warning(cluster: Cluster, wide: Topic) -> None:
-    wide.partition_for("ann")  # An empty topic says nothing about later records.
-    for _ in range(2):
-        wide.write(range(40), keys=range(40), partitioner="librdkafka")
-    wide.partition_for("ann", partitioner="java")
-    wide.write(["without a key"])
-    with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
-        wide.partition_for("ann")
-    with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
-        pabal.Cluster.connect(cluster).topic(wide.name).write({"guest": "ann"}, key="guest")
-
-
-def test_nan_does_not_become_null_in_silence(topic: Topic) -> None:
+def test_nan_is_null_but_no_tombstone(topic: Topic) -> None:
     topic.write([{"a": None}, None])
-    with pytest.warns(RuntimeWarning, match="index 1 has NaN, which is written as null") as caught:
-        topic.write([{"a": [1.5]}, {"a": [float("nan")]}, {"a": [float("nan")]}])
-    assert len(caught) == 1
+    topic.write([{"a": [1.5]}, {"a": [float("nan")]}, {"a": [float("nan")]}])
+    assert topic.tail(2).values == [{"a": [None]}] * 2
     with pytest.raises(ValueError, match=r"index 1 .* would be a tombstone"):
         topic.write([1.5, float("nan")], keys=["ann", "ann"])
     assert len(topic) == 5

@@ -153,13 +153,6 @@ def test_latest_and_limits_agree_with_a_model(wide: Topic, tmp_path: Path) -> No
             assert_frame_equal(pl.read_parquet(tmp_path / "rows"), frame)
 
 
-def test_latest_says_when_timestamps_cannot_decide(wide: Topic) -> None:
-    for partition in (2, 0):
-        wide.write([partition], keys=["ann"], time=TIMES[0], partition=partition)
-    with pytest.warns(RuntimeWarning, match="for 1 key, .* same timestamp"):
-        assert wide.read(latest=True).values == [2]
-
-
 def test_latest_keeps_each_row_of_a_key(topic: Topic) -> None:
     rows = [{"hour": hour, "n": n} for n, hour in enumerate([1, 2, 1])]
     topic.write(rows, keys=["tea"] * 3, headers={"row_key": '["hour"]'})

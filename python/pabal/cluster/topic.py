@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from datetime import date, timedelta
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, cast, overload
 
 from pabal import _requests
@@ -30,9 +30,9 @@ from pabal._base.read_only import check_may_change
 from pabal._base.real_time import since_1970
 from pabal._requests import Client
 from pabal.cluster.partition import Partition, partition_of
-from pabal.descriptions import PartitionState
+from pabal.descriptions import PartitionState, TopicDescription
 from pabal.display import html_table
-from pabal.errors import InvalidPartitionsError, PabalError, TopicAuthorizationFailedError
+from pabal.errors import InvalidPartitionsError, PabalError
 from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
 from pabal.waits.groups import topic_names
@@ -58,8 +58,8 @@ if TYPE_CHECKING:
     from pabal.tables.arrivals import Arrivals
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
+    from pabal.tables.key_format import KeyFormat, KeySampler
     from pabal.tables.options import Filter
-    from pabal.tables.partitioner_check import PartitionerCheck
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
 
@@ -89,7 +89,7 @@ class Topic(TopicHandle):
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
     _owner: object = None
     _streams: TopicStreams | None = None
-    _check: PartitionerCheck | None = None
+    _keys: KeySampler | None = None
 
     def __init__(self, *_: object, **__: object) -> None:
         raise TypeError("get a topic from a cluster: pabal.Cluster.connect(address).topic(name)")
@@ -240,9 +240,8 @@ class Topic(TopicHandle):
     ) -> int | None:
         """The partition to which `write` sends a key; None if the partitioner ignores this key.
 
-        Other clients may hash differently: for confluent-kafka, pass ``partitioner="librdkafka"``.
-        If you pass none, this method warns when the newest records suggest another partitioner.
-        For a key of several columns, pass a tuple in the order of the newest record's key.
+        Like `write`, it follows the spelling and the hash that the topic's keys show. A key of
+        several columns is a dict, or a tuple in the order that the topic's keys have.
 
         Examples
         --------
@@ -251,27 +250,26 @@ class Topic(TopicHandle):
         (0, 5)
         """
         from pabal._client.partitioners import partition_for
-        from pabal.partitioning.keys import named_key
-        from pabal.search.declarations import layout_if_valid
         from pabal.tables.chunks import Recipe
 
-        if type(key) in (tuple, list, dict) and key_serializer is None:
-            newest = []
-            with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to read.
-                newest = self._scan(None, {}).newest(1)
-            key = named_key(key, list(layout_if_valid(newest[0]).key) if newest else None)
-        data = Recipe(self._name, key_serializer=key_serializer).encode_key(key)
-        partitions = self.describe()
-        if partitioner is None:
-            self._check_partitioner(partitions)
-            partitioner = "java"
-        return partition_for(data, len(partitions), partitioner=partitioner, topic=self._name)
+        described = _requests.topics.describe(self._admin().within(30.0), self._name)
+        recipe = Recipe(self._name, key_serializer=key_serializer)
+        recipe.follow(shown := self._key_format(described))
+        if type(key) is tuple and key_serializer is None and shown.spelling is None:
+            raise ValueError(
+                f"the keys of {self._name} do not show the names of the columns in {key!r}: pass "
+                "a dict for a key of write(key=[...]), or a list for a JSON array"
+            )
+        data, count = recipe.encode_key(key), len(described.partitions)
+        return partition_for(
+            data, count, partitioner=partitioner or shown.partitioner, topic=self._name
+        )
 
-    def _check_partitioner(self, partitions: tuple[PartitionState, ...]) -> None:
-        from pabal.tables.partitioner_check import PartitionerCheck
+    def _key_format(self, described: TopicDescription) -> KeyFormat:
+        from pabal.tables.key_format import KeySampler
 
-        self._check = self._check or PartitionerCheck(self._name)
-        self._check.run(self._admin(), self._login({}), partitions)
+        self._keys = self._keys or KeySampler()
+        return self._keys.format_of(described, self._admin(), self._login({}))
 
     def write(
         self,
@@ -280,6 +278,7 @@ class Topic(TopicHandle):
         key: Key = None,
         keys: Iterable[object] | None = None,
         time: str | date | None = None,
+        check_times: bool = True,
         partition: int | None = None,
         headers: Headers | None = None,
         key_serializer: Serializer | Format | None = None,
@@ -297,11 +296,15 @@ class Topic(TopicHandle):
             from a topic keep their format. The rows of an iterator are sent as they come.
         key : str, list of str or callable, optional
             The field or fields with the key, or a function of a row. The value keeps these fields.
+            Keys get the spelling and the hash that the topic's keys show, if there are any.
         keys : iterable, optional
             Instead of ``key``, one key for each row. For a pandas series, the keys are its labels.
         time : str or datetime, optional
             The field with the record's time, or one time for all records; by default now. A time
-            without a zone is local.
+            without a zone is local, and a number counts milliseconds since 1970.
+        check_times : bool
+            Whether to refuse a time that the topic's retention has passed, or that looks like
+            another unit.
         partition : int, optional
             The partition of all records.
         headers : mapping or pairs, optional
@@ -316,7 +319,8 @@ class Topic(TopicHandle):
         TypeError, ValueError
             If a row cannot be written. The message has its index or its line.
         pabal.errors.KafkaError
-            If the brokers refuse a record. Other records may have been written.
+            If the brokers refuse a record. Like any other error, it says which rows have arrived;
+            its attribute ``arrived`` lists the ranges of their indexes.
 
         Examples
         --------
@@ -328,22 +332,25 @@ class Topic(TopicHandle):
         >>> orders.read(latest=True).keys
         ['bob']
         """
-        from pabal.tables import FileOptions, Rows, write_checks, writing
+        from pabal.tables import FileOptions, write_checks, writing
         from pabal.tables.chunks import Recipe
+        from pabal.tables.record_times import TimeCheck
+        from pabal.tables.sending import Sender
 
         check_may_change(self._login(options), f"writing to {self._name}")
+        flag(check_times, "check_times")
         # A producer would create a deleted topic again.
         described = _requests.topics.describe(self._admin().within(30.0), self._name)
         if options.get("partitioner") == "round_robin":
             options["partitioner"] = writing.round_robin(described)
         if key is None and keys is None:
             keys = writing.labels_of(data)
-        has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
-        if has_keys and partition is None and "partitioner" not in options:
-            self._check_partitioner(described.partitions)
         time_field = None if isinstance(time, date) else time
         registry = self._site.registry
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
+        key_format = cache(partial(self._key_format, described))
+        if (key is not None or keys is not None) and key_serializer is None:
+            recipe.follow(key_format())
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         settings = writing.lingering(self._login(options), data)
         if is_copy := isinstance(data, Topic):
@@ -351,16 +358,28 @@ class Topic(TopicHandle):
             needs_rows = key or time_field or key_serializer or value_serializer
             data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
+        is_listed = isinstance(chunks, list)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
         if key is not None or keys is not None:
             chunks = writing.naming_key(chunks, recipe)
         if isinstance(time, date):
             chunks = writing.with_time(chunks, time)
-        chunks = write_checks.watching_times(chunks, recipe, self.config)
         chunks = write_checks.watching_formats(chunks, recipe)
-        count, self._written = writing.send(settings, self._name, chunks, partition, headers)
-        return count
+        has_keys = key is not None or keys is not None or is_copy
+        if partition is None and "partitioner" not in options:
+            settings, chunks = writing.following_hash(
+                settings, chunks, key_format, has_keys=has_keys
+            )
+        sender = Sender(settings, self._name, partition, headers)
+        if check_times:
+            check = TimeCheck(self._name, self.config, sender.now(), "check_times=False")
+            chunks = write_checks.checking_times(chunks, recipe, check)
+        sender.send_all(chunks, reads_all=is_listed)
+        if self._keys and has_keys:
+            self._keys.note_written(sender.count)
+        self._written = sender.headers
+        return sender.count
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """Read and decode all records that the topic has now. The result displays as a table.

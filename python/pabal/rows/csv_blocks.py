@@ -34,6 +34,9 @@ def observe_blocks(table: CsvRows, reader: LineReader) -> None:
     for block in blocks_of(table, reader):
         samples = [block.samples(at) if c.is_open or not at else [] for at, c in enumerate(columns)]
         table.observe_columns(samples)
+        for at, column in enumerate(columns):
+            if column.needs_every_cell:
+                column.observe(block.column(at))
         for row in table.doubtful_rows(block, samples[0]):
             if not table.is_plain_row([block.cell(row, at) for at in range(len(columns))]):
                 raise IrregularFileError("a row is not data")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import compress
 from json.encoder import encode_basestring
@@ -13,7 +13,7 @@ from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.text_lines import LineReader, Place, UnreadableText, WrongEncoding
 from pabal.rows.cell_formats import looks_like
-from pabal.rows.cell_types import Column, padding_note
+from pabal.rows.cell_types import Column
 from pabal.rows.csv_cells import Cells, OpenQuote, Splitter, is_blank
 from pabal.rows.csv_layout import Layout, is_total, layout_of
 from pabal.rows.file_rows import BadRow, FileRows, Writer, check_types
@@ -60,8 +60,8 @@ class CsvFormat:
 class CsvRows(FileRows):
     """The rows of a CSV file, as lists of cells.
 
-    ``key`` names the columns of the records' keys; it is None if a function makes these. Unless
-    the file ``may_grow``, call `separate_keys` once all rows are observed.
+    ``key`` names the columns of the records' keys; it is None if a function makes these.
+    ``numbers`` names those of them that have been sent as numbers already.
 
     Examples
     --------
@@ -79,7 +79,7 @@ class CsvRows(FileRows):
         form: CsvFormat,
         key: Sequence[str] | None = (),
         *,
-        may_grow: bool = False,
+        numbers: Collection[str] = (),
     ) -> None:
         lines, is_cut = _sample(reader, _SAMPLE_LINES + (form.header_line or 0))
         self.layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
@@ -94,13 +94,13 @@ class CsvRows(FileRows):
                 decimal=form.decimal,
                 date_order=form.date_order,
                 prefers_point=bool(self.layout and self.layout.delimiter == ","),
-                is_key=key is None or name in key,
-                is_growing_key=may_grow and name in (key or ()),
+                may_be_key=key is None or name in key,
+                is_key=name in (key or ()),
+                was_number=name in numbers,
                 null_values=form.null_values,
             )
             for name in names
         }
-        self._key = [(at, name) for at, name in enumerate(names) if name in (key or ())]
         self.null_values = list(form.null_values or ())
         self.header = self.layout.header if self.layout else []
         self._unnamed = self.layout.unnamed if self.layout else []
@@ -236,17 +236,6 @@ class CsvRows(FileRows):
             shown -= pair if pair <= shown else set()
         for column in self.columns.values():
             column.hints = shown
-
-    def separate_keys(self, reader: LineReader) -> list[str]:
-        """Keep different keys different, and return notes on those that other files may equal."""
-
-        def cells(index: int) -> Iterator[str | None]:
-            reader.seek(Place())
-            rows = self.rows(reader, is_complete=True)
-            yield from (row[index] for row in rows if not isinstance(row, BadRow))
-
-        padded = {name: self.columns[name].separate(cells(at)) for at, name in self._key}
-        return [f"column {name} {padding_note(cell)}" for name, cell in padded.items() if cell]
 
     def kinds(self) -> dict[str, str | None]:
         kinds = {name: column.kind for name, column in self.columns.items()}

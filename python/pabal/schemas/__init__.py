@@ -36,7 +36,7 @@ from pabal.schemas.schema_imports import (
     json_resources,
     protobuf_pool,
 )
-from pabal.serializers import json_serializer, json_value
+from pabal.serializers import json_deserializer, json_serializer
 
 __all__ = [
     "AvroDeserializer",
@@ -217,9 +217,9 @@ class JsonSchemaSerializer(SchemaSerializer):
         self._validator = _validator(schema, self._imports)
 
     def _encode(self, data: Any) -> bytes:
-        value = json_value(data)
-        _validate(self._validator, value)
-        return json_serializer(value) or b"null"
+        encoded = json_serializer(data) or b"null"
+        _validate(self._validator, json_deserializer(encoded))
+        return encoded
 
 
 class JsonSchemaDeserializer(SchemaDeserializer):

@@ -8,7 +8,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from pabal._base.key_bytes import key_bytes, key_data
 from pabal._base.notices import log_once
+from pabal._base.object_contents import as_data
 from pabal._core import RecordList
 from pabal.records import Record
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
@@ -16,7 +18,6 @@ from pabal.rows.decoding import decode, key_text
 from pabal.rows.json_values import NUMBER
 from pabal.rows.keys import is_key, parsed_key
 from pabal.rows.protobuf_types import message_fields
-from pabal.rows.python_data import as_data, key_bytes, key_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
 from pabal.search.declarations import layout_if_valid
 from pabal.search.filtering import Findings, Sieve, condition_of

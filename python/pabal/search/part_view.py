@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from pabal._base.object_contents import as_data
 from pabal.records import Record
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.protobuf_types import message_fields
-from pabal.rows.python_data import as_data
 from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.search.decoding import Part, RecordDecoder
 from pabal.search.field_paths import completed, overlaid, paths_into

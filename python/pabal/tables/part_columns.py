@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any, Literal
 
 from pabal._base.notices import warn
+from pabal._base.object_contents import as_data
 from pabal.rows.arrow_types import pa, pc
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import (
@@ -29,7 +30,6 @@ from pabal.rows.inference import MOST_DIGITS, type_of, widened_columns
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import COLUMNS, IS_TEXT
 from pabal.rows.protobuf_types import message_fields, message_type
-from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
 from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.tables.avro_texts import AvroTexts

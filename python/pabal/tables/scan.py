@@ -25,7 +25,7 @@ from pabal._base.notices import log_once, warn
 from pabal._base.plurals import counted
 from pabal._base.positions import ALL_TIMES, bounds, times_between
 from pabal._core import OffsetSet, RecordList, list_of_rows
-from pabal._requests import Client
+from pabal._requests import Client, topics
 from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
@@ -38,7 +38,7 @@ from pabal.search.terms import LateFieldError, Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
 from pabal.tables.change_notices import log_altered_columns, log_hidden_deletes, log_limits
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.newest import newest_records
+from pabal.tables.newest import current_offsets, newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 from pabal.tables.unchanged_values import History, UnchangedValues
@@ -47,7 +47,6 @@ T = TypeVar("T")
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
-_LIKE_A_TIME = 10**9  # An offset above this is probably a Unix time that was passed by mistake.
 
 
 class Scan:
@@ -276,19 +275,17 @@ class Scan:
             return self._pass(sieve, None)
 
         newest = newest_records(read, decoder)
-        offsets, tie_count = newest.result()
+        offsets = current_offsets(newest, decoder, self._partition_count)
         self._lacks_deletes = not newest.has_deletes
         if newest.has_deletes and "unwrap" not in self.options:
             log_hidden_deletes(self.topic, self.fields)
         if self.columns != set() or self.where is not None:
             self._restore_values(newest.histories(offsets), decoder)
             log_altered_columns(self.topic, newest.column_lists(), self._used_columns())
-        if tie_count:
-            self._warn(
-                f"for {counted(tie_count, 'key')}, the last records in two partitions have the "
-                "same timestamp; latest=True takes that of the higher partition"
-            )
         return offsets
+
+    def _partition_count(self) -> int:
+        return len(topics.describe(self._admin().within(self._timeout), self.topic).partitions)
 
     def _restore_values(self, histories: list[History], decoder: RowDecoder) -> None:
         if not histories:
@@ -369,9 +366,6 @@ class Scan:
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
         firsts = self._firsts | self._bookmark.load()
         ends = reader.ends(partitions)
-        for bound in self._bounds:
-            if isinstance(bound, int) and bound > max([_LIKE_A_TIME, *ends.values()]):
-                self._warn(f"{bound} is taken for an offset; pass a datetime for a time")
         ranges = reader.ranges(ends, *self._bounds)
         log_starts = reader.offsets(firsts.keys() & ranges.keys(), LOG_START)
         for partition, span in ranges.items():

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal._base.notices import log_once, warn
+from pabal._base.notices import warn
 from pabal._base.text_lines import (
     READ_ERRORS,
     LineReader,
@@ -28,7 +28,7 @@ from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
 from pabal.rows.inference import OF_CLASS
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import Layout
-from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
+from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
 from pabal.tables.frame_marks import marked
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
@@ -67,7 +67,7 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
 def _chunks_of_csv(
     path: Path, reader: LineReader, form: CsvFormat, recipe: Recipe
 ) -> Iterator[Chunk]:
-    key_fields = None if callable(recipe.key) else recipe.key_fields
+    key_fields = recipe.csv_keys
     table = CsvRows(reader, form, key_fields)
     try:
         observe_blocks(table, reader)
@@ -104,7 +104,7 @@ def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers
 
     keys = times = None
     match recipe.key_fields:
-        case [name] if types[name] in (INTEGER, TEXT) and not recipe.key_serializer:
+        case [name] if types[name] in (INTEGER, TEXT) and recipe.has_usual_keys(0, "0"):
             keys = column(name, types[name]).encode("plain")  # Without a call for each row.
         case _ if recipe.key is not None:
             rows = list(map(from_json, values))
@@ -114,7 +114,7 @@ def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers
                         row[name] = time
             keys = list(map(recipe.key_of, rows))
     if (field := recipe.timestamp) is not None:
-        times = timestamps_of(field, column(field, types[field]).column(field))
+        times = recipe.times_of(column(field, types[field]).column(field))
     return Chunk(values, keys, times, headers)
 
 
@@ -129,8 +129,6 @@ def _opened(path: Path, encoding: str | None) -> Iterator[LineReader]:
 
 def _kinds(path: Path, table: FileRows, reader: LineReader) -> dict[str, str]:
     """Return the types of a file that has been observed, and warn of what was guessed."""
-    for note in table.separate_keys(reader) if isinstance(table, CsvRows) else ():
-        log_once(f"{path}: {note}")  # The call may well be right.
     _report(path, table.notes())
     if not any(table.kinds().values()):
         warn(f"{path} has no values")

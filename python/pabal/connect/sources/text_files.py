@@ -435,7 +435,9 @@ class CsvSource(_FileSource, CsvFormat):
         self.check_format()
 
     def _rows_of(self, reader: LineReader) -> FileRows:
-        return CsvRows(reader, self, self._key, may_grow=True)
+        known = self._offset["columns"]
+        numbers = [name for name in known if known[name] in ("float64", "decimal")]
+        return CsvRows(reader, self, self._key, numbers=numbers)
 
 
 @dataclass
