@@ -25,6 +25,25 @@ spec:
   ports:
     - {name: broker, port: 9092}
 ---
+# The servers have no logins, so whoever reaches a port can use it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: pabal
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: pabal}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9093}]  # Controllers: only the servers themselves.
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: pabal}
+    - ports: [{port: 9092}]  # Clients: the pods of this namespace.
+      from:
+        - podSelector: {}
+    - ports: [{port: 9644}]  # Probes and metrics: all, since Prometheus may run anywhere.
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
