@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "io/gate.h"
+#include "security/text.h"
 
 namespace pabal::broker {
 namespace {
@@ -12,6 +13,21 @@ constexpr std::size_t max_connections = 16;
 constexpr Duration request_timeout = Duration::seconds(10);
 constexpr Duration piece_timeout = Duration::seconds(10);
 constexpr std::size_t body_bytes_per_turn = 256 << 10;
+
+// Returns whether the request is for an IP address or localhost. A web page can make its own name
+// lead to the loopback address, but a browser then sends that name.
+bool has_local_host(std::string_view head) {
+    const std::string lower = security::to_lower(head);
+    for (std::string_view line : security::split(lower, '\n')) {
+        if (!security::skip(&line, "host:")) continue;
+        line = security::trim(line);
+        const std::string_view name = line.substr(0, line.find(':'));
+        if (!name.starts_with('[') && name != "localhost" &&
+            name.find_first_not_of("0123456789.") != name.npos)
+            return false;
+    }
+    return true;
+}
 
 }  // namespace
 
@@ -29,6 +45,8 @@ MetricsEndpoint::~MetricsEndpoint() {
 
 void MetricsEndpoint::serve(std::unique_ptr<io::Listener> listener) {
     listener_ = std::move(listener);
+    const std::string host = listener_->local().host;
+    is_on_loopback_ = host.starts_with("127.") || host == "::1";
     running_ += 1;
     io::detach(accept());
 }
@@ -122,6 +140,8 @@ io::Task<MetricsEndpoint::Response> MetricsEndpoint::response_to(std::string hea
     target = target.substr(0, target.find('?'));
     if (method != "GET" && method != "HEAD")
         co_return Response{"405 Method Not Allowed", "method not allowed: use GET or HEAD\n"};
+    if (is_on_loopback_ && !has_local_host(head))
+        co_return Response{"403 Forbidden", "unknown host name: use localhost or an IP address\n"};
 
     if (target == "/health") co_return Response{"200 OK", "running\n"};
     if (target == "/metrics") {

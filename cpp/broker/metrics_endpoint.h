@@ -50,6 +50,7 @@ private:
     std::vector<io::Stream*> reading_;  // Those whose request is incomplete, oldest first.
     std::size_t running_ = 0;
     io::Condition ended_;
+    bool is_on_loopback_ = false;
     bool stopping_ = false;
 };
 
