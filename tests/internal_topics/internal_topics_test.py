@@ -148,7 +148,7 @@ def test_topics_that_would_lose_state_grow_or_are_reported(
     with pabal.Cluster(brokers=3, config=QUICK_BROKERS) as cluster:
         cluster.create_topic("drinks")
         cluster.create_topic("_schemas", 1, 1, config={"cleanup.policy": "compact"})
-        cluster.create_topic("offsets", 2, 2, config={"min.insync.replicas": 1})
+        cluster.create_topic("offsets", 2, 2, config={"min.insync.replicas": 1, "retention.ms": -1})
         cluster.create_topic("shop-program", config={"cleanup.policy": "compact,delete"})
         cluster.registry()
         cluster.worker(offsets_topic="offsets")
