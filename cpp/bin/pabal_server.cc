@@ -148,6 +148,11 @@ int report_dry_run(const Properties& properties, const pabal::embedded::BrokerOp
         const std::string host = is_ipv6 ? '[' + listener.host + ']' : listener.host;
         fmt::print("This node would advertise {}://{}:{}\n", listener.name, host, listener.port);
     }
+    if (!forecast->slips.empty()) {
+        std::fprintf(stderr, "pabal-server: this node would start, but ignore a setting: %s\n",
+                     forecast->slips.c_str());
+        return exit_failure;
+    }
     std::puts("This node would start. Nothing was written.");
     return 0;
 }
@@ -188,13 +193,13 @@ int main(int argument_count, char** arguments) try {
     std::optional<std::string> initial_controllers;
     auto* alone =
         app.add_flag("--standalone", standalone,
-                     "Format an empty metadata log directory with this controller as the only "
-                     "voter, as kafka-storage does; other voters can be added later");
+                     "With --format: make this controller the only voter, as kafka-storage "
+                     "does; other voters can be added later");
     auto* named = app.add_option("--initial-controllers", initial_controllers,
-                                 "ID@HOST:PORT:DIRECTORY,...: Format with these controllers as the "
-                                 "initial voters; pass the same list to each of them");
+                                 "ID@HOST:PORT:DIRECTORY,...: With --format: make these "
+                                 "controllers the initial voters; pass the same list to each");
     auto* none = app.add_flag("--no-initial-controllers", no_initial_controllers,
-                              "Format for joining an existing quorum");
+                              "Let a controller with an empty directory join an existing quorum");
     alone->excludes(named)->excludes(none);
     named->excludes(none);
     std::vector<std::string> scram_users;
@@ -204,8 +209,13 @@ int main(int argument_count, char** arguments) try {
         "repeated; pass the same to each controller");
     users->allow_extra_args(false);
     bool only_format = false;
-    app.add_flag("--format", only_format, "Format the empty log directories, and exit")
+    app.add_flag("--format", only_format,
+                 "Format the empty log directories, and exit. A new cluster needs this step once")
         ->excludes(users);
+    // Not in the help: it is for the container and for the clusters that Python starts, which
+    // choose their directories themselves.
+    bool formats_at_start = false;
+    app.add_flag("--format-at-start", formats_at_start)->group("");
     bool recovers = false;
     bool has_agreed = false;
     auto* recovery = app.add_flag("--recover-quorum", recovers,
@@ -265,6 +275,7 @@ int main(int argument_count, char** arguments) try {
     if (!properties.ok()) return refuse(properties.error().message);
     volatile sig_atomic_t failed = 0;
     options.is_server = true;
+    options.may_found = only_format || formats_at_start;
     options.cluster_id = cluster_id;
     options.standalone = standalone;
     options.scram_users = scram_users;

@@ -6,6 +6,7 @@
 #include "metadata/features.h"
 #include "metadata/properties.h"
 #include "metadata/setting_review.h"
+#include "metadata/setting_slips.h"
 
 namespace py = pybind11;
 
@@ -28,6 +29,7 @@ void bind_properties(py::module_& module) {
     module.def("check_broker_settings", [](const std::map<std::string, std::string>& settings) {
         or_value_error(metadata::BrokerConfig::parse(settings));
     });
+    module.def("meant_setting", &metadata::meant_setting, py::arg("name"));
     // Both return whether the setting is refused, and its consequence if it has one.
     module.def("review_file_setting", [](std::string_view name, std::string_view value) {
         return review_pair(metadata::review_file_setting(name, value));

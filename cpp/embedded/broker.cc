@@ -18,6 +18,7 @@
 #include "kv/rocks_store.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
+#include "metadata/setting_slips.h"
 #include "node/log_directories.h"
 #include "node/quorum_recovery.h"
 #include "os/cores.h"
@@ -26,6 +27,7 @@
 #include "os/host_name.h"
 #include "os/node_ports.h"
 #include "os/policy_time.h"
+#include "os/private_directory.h"
 #include "os/watchdog.h"
 #include "replication/stall.h"
 #include "wire/config_table.h"
@@ -229,14 +231,17 @@ io::Task<void> render_metrics(node::Node* node, std::shared_ptr<std::promise<std
     result->set_value(std::move(text));
 }
 
-node::NodeOptions node_options_of(const BrokerOptions& options) {
+node::NodeOptions node_options_of(const metadata::Properties& properties,
+                                  const BrokerOptions& options) {
     node::NodeOptions node_options;
     node_options.cluster_id = options.cluster_id;
     node_options.reserves_space = !options.temporary;
     node_options.compares_clocks = !options.policy_time;
     node_options.host_name = os::host_name();
     node_options.find_canonical_host_name = os::find_canonical_host_name;
-    node_options.is_own_host = os::is_own_host;
+    node_options.may_found = options.may_found;
+    node_options.slips = metadata::describe_slips(properties);
+    node_options.make_private = os::make_private;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
     node_options.faults = options.faults;
@@ -271,8 +276,9 @@ io::Task<void> dry_run_node(node::Node* node, std::shared_ptr<std::promise<Forec
 }
 
 Forecast start_on_dry_disk(os::NodePorts& ports, const metadata::BrokerConfig& config,
-                             const BrokerOptions& options, const Logger& log) {
+                           node::NodeOptions options, const Logger& log) {
     os::DryDisk disk(&ports.disk(0));
+    options.make_private = nullptr;
     std::optional<node::Node> node;
     const auto result = std::make_shared<std::promise<Forecast>>();
     auto ended = result->get_future();
@@ -280,7 +286,7 @@ Forecast start_on_dry_disk(os::NodePorts& ports, const metadata::BrokerConfig& c
         io::Ports& own = ports.ports();
         const auto open_store = std::bind_front(&os::DryDisk::open_store, &disk);
         const io::Ports dry{own.clock, own.network, disk, own.random, open_store, own.compute};
-        node.emplace(std::vector{dry}, config, node_options_of(options), log);
+        node.emplace(std::vector{dry}, config, options, log);
         io::detach(dry_run_node(&*node, result));
     });
     Forecast forecast = ended.get();
@@ -308,7 +314,8 @@ Forecast dry_run(const std::map<std::string, std::string>& properties,
     constexpr int most_attempts = 10;
     for (int attempt = 1;; ++attempt) {
         const std::vector<std::string> names = metadata_file_names(ports.disk(0), config);
-        Forecast forecast = start_on_dry_disk(ports, config, options, dry_log);
+        Forecast forecast =
+            start_on_dry_disk(ports, config, node_options_of(properties, options), dry_log);
         if (forecast.ok() || forecast.error().code != ErrorCode::kafka_storage_error ||
             attempt == most_attempts || names == metadata_file_names(ports.disk(0), config))
             return forecast;
@@ -324,7 +331,7 @@ Status format_log_directories(const std::map<std::string, std::string>& properti
     ports.shard().run([&] {
         io::Ports& own = ports.ports();
         const auto claimed =
-            node::claim_log_directories(own.disk, config, node_options_of(options),
+            node::claim_log_directories(own.disk, config, node_options_of(properties, options),
                                         own.random.fork("log directories"), own.clock.wall_now());
         if (!claimed.ok()) status = claimed.error();
     });
@@ -338,7 +345,8 @@ Result<bool> recover_quorum(const std::map<std::string, std::string>& properties
     os::NodePorts ports("pabal-recover", std::make_shared<os::PolicyTime>(), kv::open_store);
     Result<bool> result = false;
     ports.shard().run([&] {
-        result = node::recover_quorum(ports.ports(), config, node_options_of(options), log, agrees);
+        result = node::recover_quorum(ports.ports(), config, node_options_of(properties, options),
+                                      log, agrees);
     });
     return result;
 }
@@ -355,7 +363,7 @@ Result<std::unique_ptr<Broker>> Broker::make(const std::map<std::string, std::st
     os::raise_descriptor_limit();
     survive_mistakes(std::getenv("PABAL_ABORT_ON_MISTAKE") == nullptr);
     return std::unique_ptr<Broker>(new Broker(std::make_unique<Parts>(
-        std::move(config), std::move(log), node_options_of(options), options)));
+        std::move(config), std::move(log), node_options_of(properties, options), options)));
 }
 
 std::future<Status> Broker::start() {

@@ -42,6 +42,7 @@ struct BrokerOptions {
     std::shared_ptr<os::PolicyTime> policy_time;
     // The faults of the broker's cluster. Without it, the broker accepts none.
     std::shared_ptr<FaultFile> faults;
+    bool may_found = true;  // As in NodeOptions.
     // Formatted directories must have this cluster id, and empty ones get it.
     std::optional<std::string> cluster_id;
     // The initial voters of the metadata quorum if they are dynamic (KIP-853), as in NodeOptions.
@@ -61,7 +62,7 @@ PABAL_EXPORTED std::optional<std::string> unknown_setting(std::string_view name)
 PABAL_EXPORTED Result<node::DryRun> dry_run(const std::map<std::string, std::string>& properties,
                                             const BrokerOptions& options, const Logger& log);
 
-// Formats the empty log directories of a node as its first start would, and checks the others.
+// Formats the empty log directories of a node, and checks the others.
 PABAL_EXPORTED Status format_log_directories(const std::map<std::string, std::string>& properties,
                                              const BrokerOptions& options);
 

@@ -64,9 +64,8 @@ SettingReview review_file_setting(std::string_view name, std::string_view value,
     if (!wire::find_config(scope, name)) return review_unsupported(scope, name, value);
     const Status valid = validate_config(ResourceType::broker, name, value, imitated);
     if (valid.ok()) return {};
-    // Kafka also takes host names for the first, and pabal 0.3 took any text for the second.
-    const bool is_optional =
-        name == "max.connections.per.ip.overrides" || name == "log.cleaner.threads";
+    // Kafka also takes host names for this setting.
+    const bool is_optional = name == "max.connections.per.ip.overrides";
     return {is_optional ? Verdict::differs : Verdict::refused, valid.error().message};
 }
 

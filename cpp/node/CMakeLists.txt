@@ -1,6 +1,6 @@
 pabal_folder(node NO_EXCEPTIONS
     LINKS links broker runtime rpc kerberos controller log io raft metadata record wire security base
     COLD
-        advertised_host.cc broker_shard.cc foreign_data.cc health.cc ineffective_settings.cc
-        kerberos_logins.cc lag_metrics.cc log_directories.cc node.cc other_controllers.cc
+        advertised_host.cc broker_shard.cc foreign_data.cc founding.cc health.cc
+        ineffective_settings.cc kerberos_logins.cc lag_metrics.cc log_directories.cc node.cc
         partition_access.cc quorum_recovery.cc record_end.cc reserve.cc stored_metadata.cc)

@@ -9,8 +9,8 @@
 #include "metadata/meta_properties.h"
 #include "metadata/snapshot.h"
 #include "node/foreign_data.h"
+#include "node/founding.h"
 #include "node/node.h"
-#include "node/other_controllers.h"
 #include "node/reserve.h"
 #include "raft/voters.h"
 #include "runtime/quorum/quorum_files.h"
@@ -32,13 +32,20 @@ bool is_innocent(std::string_view name) {
 
 constexpr std::string_view metadata_log = "__cluster_metadata-0";
 
-// Returns whether formatting was interrupted: the metadata log has only its first snapshot.
-bool holds_first_voters_alone(io::Disk& disk, const std::string& path) {
-    auto entries = disk.list(path + "/" + std::string(metadata_log));
-    const std::string name = metadata::SnapshotId{}.file_name();
-    return entries.ok() && std::all_of(entries->begin(), entries->end(), [&](const auto& entry) {
-               return entry.name.starts_with(name);
-           });
+// Returns whether the folder of the metadata log has no more than formatting writes.
+bool is_unused(io::Disk& disk, const std::string& folder) {
+    const auto entries = disk.list(folder);
+    if (!entries.ok()) return entries.error().errno_value == ENOENT;
+    const std::string snapshot = metadata::SnapshotId{}.file_name();
+    const std::string marker = runtime::QuorumFiles(&disk, folder).marker_path();
+    return std::ranges::all_of(*entries, [&](const io::DirectoryEntry& entry) {
+        return entry.name.starts_with(snapshot) || folder + "/" + entry.name == marker;
+    });
+}
+
+bool is_missing(io::Disk& disk, const std::string& path) {
+    const auto exists = disk.exists(path);
+    return exists.ok() && !*exists;
 }
 
 bool has_partition_folder(io::Disk& disk, const std::string& path) {
@@ -84,15 +91,20 @@ std::string parent_of(const std::string& path) {
 }
 
 // Creates a directory durably. For each new directory, its parent must be synced.
-IoStatus make_durable_directories(io::Disk& disk, const std::string& path) {
-    std::vector<std::string> changed;
+IoStatus make_durable_directories(io::Disk& disk, const std::string& path,
+                                  const NodeOptions& options) {
+    std::vector<std::string> created;
     for (std::string missing = path;; missing = parent_of(missing)) {
         PABAL_TRY_ASSIGN(const bool exists, disk.exists(missing));
         if (exists) break;
-        changed.push_back(parent_of(missing));
+        created.push_back(missing);
     }
     PABAL_TRY(disk.make_directories(path));
-    for (const auto& directory : changed) PABAL_TRY(disk.sync_directory(directory));
+    for (const auto& directory : created) {
+        // On a file system without modes, the start warns about the metadata.
+        if (options.make_private) static_cast<void>(options.make_private(directory));
+        PABAL_TRY(disk.sync_directory(parent_of(directory)));
+    }
     return {};
 }
 
@@ -107,7 +119,7 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         claimed.failure = error.message;
         return std::move(claimed);
     };
-    auto made = make_durable_directories(disk, path);
+    auto made = make_durable_directories(disk, path, options);
     if (!made.ok()) return refuse(made.error());
     auto lock = disk.lock(path + "/.lock");
     if (!lock.ok()) return refuse(lock.error());
@@ -143,15 +155,12 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
     if (!entries.ok()) return refuse(entries.error());
     for (const io::DirectoryEntry& entry : *entries) {
         if (is_innocent(entry.name)) continue;
-        if (entry.name == metadata_log && holds_first_voters_alone(disk, path)) continue;
+        // Formatting was interrupted.
+        if (entry.name == metadata_log && is_unused(disk, path + "/" + entry.name)) continue;
         return refused(ErrorCode::invalid_config, path,
                        "holds " + entry.name +
                            " but no meta.properties, so its cluster and node are unknown" +
                            restore_properties);
-    }
-    if (!options.format_empty_directories) {
-        return refused(ErrorCode::invalid_config, path,
-                       "is empty and not formatted; format it first");
     }
     return claimed;
 }
@@ -196,7 +205,13 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
                                                  const NodeOptions& options) {
     using FirstVoters = NodeOptions::FirstVoters;
     std::optional<raft::Voters> voters;
-    if (options.first_voters == FirstVoters::by_configuration) return voters;
+    if (options.first_voters == FirstVoters::by_configuration) {
+        // A controller with bootstrap servers leads only if its directory names it as a voter.
+        if (config.is_controller() && config.quorum_voters().empty() &&
+            !config.quorum_bootstrap_servers().empty() && !names_other_controllers(config, options))
+            voters = raft::Voters{own_voter(config, {.own = options.host_name})};
+        return voters;
+    }
     if (!config.quorum_voters().empty())
         return Error{ErrorCode::invalid_config,
                      "controller.quorum.voters is set, so that the voters are static: remove that "
@@ -238,33 +253,39 @@ bool was_only_voter(io::Disk& disk, const std::string& metadata_folder, BrokerId
     return mark.ok() && *mark && (*mark)->notes && !(*mark)->notes->has_other_voters;
 }
 
-// If there are other controllers to ask, the first voters must be given explicitly.
-Status check_who_votes(bool names_others, const NodeOptions& options, const std::string& path) {
-    const bool silent = options.first_voters == NodeOptions::FirstVoters::by_configuration;
-    if (!silent || !names_others) return {};
-    return refused(
-        ErrorCode::invalid_config, path,
-        "is empty, and controller.quorum.bootstrap.servers names other controllers, but no "
-        "controller quorum is configured: start the first controller with pabal-server "
-        "--standalone, or all of them with --initial-controllers, and controllers that join later "
-        "with --no-initial-controllers; or set controller.quorum.voters");
-}
-
-// Writes an empty snapshot with the initial voters, as kafka-storage does.
-IoStatus write_first_voters(io::Disk& disk, const std::string& path,
-                            const metadata::BrokerConfig& config,
-                            std::optional<raft::Voters>* voters, DirectoryId* directory,
-                            WallTime now) {
-    if (!*voters) return {};
-    for (raft::Voter& voter : **voters) {
+// Writes an empty snapshot with the initial voters, as kafka-storage does. A static voter that
+// joins is marked as incomplete instead, so that no majority of empty disks elects a leader.
+IoStatus format_metadata_log(io::Disk& disk, const metadata::BrokerConfig& config,
+                             FormatFor purpose, std::optional<raft::Voters> voters,
+                             DirectoryId* directory, WallTime now) {
+    const std::string& path = config.metadata_log_directory();
+    const std::string log = path + "/" + std::string(metadata_log);
+    // An interrupted formatting may have had another purpose.
+    if (!is_missing(disk, log)) {
+        PABAL_TRY(disk.remove(log));
+        PABAL_TRY(disk.sync_directory(path));
+    }
+    const bool is_incomplete =
+        purpose == FormatFor::joining && config.is_controller() && !config.quorum_voters().empty();
+    if (!voters && !is_incomplete) return {};
+    PABAL_TRY(disk.make_directories(log));
+    PABAL_TRY(disk.sync_directory(path));
+    if (is_incomplete) return runtime::QuorumFiles(&disk, log).mark_incomplete(true);
+    for (raft::Voter& voter : *voters) {
         if (voter.id != config.node_id()) continue;
         if (voter.directory.value().is_zero()) voter.directory = *directory;
         *directory = voter.directory;
     }
-    const std::string log = path + "/" + std::string(metadata_log);
-    PABAL_TRY(disk.make_directories(log));
-    PABAL_TRY(disk.sync_directory(path));
-    return write_snapshot_with_voters(disk, log, {}, {}, **voters, now);
+    return write_snapshot_with_voters(disk, log, {}, {}, *voters, now);
+}
+
+// Returns whether a formatted controller is about to take part in the first election of a cluster.
+bool is_about_to_found(io::Disk& disk, const std::string& folder,
+                       const LogDirectories& directories) {
+    return !directories.holds_partitions && is_unused(disk, folder) &&
+           is_missing(disk, runtime::QuorumFiles(&disk, folder).marker_path()) &&
+           !(directories.joins &&
+             is_missing(disk, folder + "/" + metadata::SnapshotId{}.file_name()));
 }
 
 // pabal 0.4 and older wrote this file with their own feature levels, whatever the cluster's were.
@@ -325,6 +346,12 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
     bool metadata_apart = std::find(paths.begin(), paths.end(), metadata_path) == paths.end();
     if (metadata_apart) paths.push_back(metadata_path);
 
+    // A refusal leaves nothing at the place of a disk that is not mounted.
+    if (is_missing(disk, metadata_path)) {
+        PABAL_TRY(first_voters(config, options));
+        PABAL_TRY(purpose_of_empty_directory(config, options));
+    }
+
     std::vector<Claimed> all;
     std::optional<std::string> cluster_id = options.cluster_id;
     std::string said_by = "the requested cluster";
@@ -359,23 +386,35 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
     }
 
     PABAL_TRY_ASSIGN(std::optional<raft::Voters> first, first_voters(config, options));
+    std::optional<FormatFor> purpose;
+    if (!std::ranges::find(all, metadata_path, &Claimed::path)->properties) {
+        PABAL_TRY_ASSIGN(purpose, purpose_of_empty_directory(config, options));
+    }
     const std::string metadata_folder = metadata_path + "/" + std::string(metadata_log);
-    const bool names_others = !was_only_voter(disk, metadata_folder, config.node_id()) &&
-                              names_other_controllers(config, options);
+    const bool was_alone = was_only_voter(disk, metadata_folder, config.node_id());
+    const bool names_others = !was_alone && names_other_controllers(config, options);
     const bool has_company = config.quorum_voters().size() > 1 || !config.is_controller() ||
                              names_others || (first && first->size() > 1);
     if (!cluster_id && has_company)
         return refused(ErrorCode::invalid_config, metadata_path,
-                       "is empty, and all nodes of a cluster need the same cluster id: pass it to "
-                       "each of them (pabal-server --cluster-id), or format the directories first");
+                       "is empty, and all nodes of a cluster need the same cluster id: pass it "
+                       "with --cluster-id. For a new cluster, first run each controller once with "
+                       "--format");
 
     LogDirectories result;
     result.cluster_id = cluster_id ? *cluster_id : Uuid::random(random).text();
-    result.joins = names_others || options.first_voters == NodeOptions::FirstVoters::nobody_yet;
     const auto has_state = disk.exists(metadata_folder + "/quorum-state");
     if (has_state.ok() && !*has_state)
         for (const std::string& path : paths)
             result.holds_partitions |= has_partition_folder(disk, path);
+    // Formatting for a join leaves no trace, in pabal as in Kafka. So a controller with bootstrap
+    // servers waits for them, even if they are its own, unless its data show that it is alone.
+    const bool has_seeds = config.is_controller() && config.quorum_voters().empty() &&
+                           !config.quorum_bootstrap_servers().empty();
+    result.joins = names_others || (has_seeds && !was_alone && !result.holds_partitions) ||
+                   options.first_voters == NodeOptions::FirstVoters::nobody_yet;
+    if (!purpose && config.is_controller() && is_about_to_found(disk, metadata_folder, result))
+        PABAL_TRY(check_founding(options));
     for (Claimed& claimed : all) {
         if (!claimed.failure.empty()) {
             result.directories.emplace_back();
@@ -393,9 +432,8 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             if (claimed.properties && !unnamed)
                 properties.directory_id = claimed.properties->directory_id;
             if (claimed.path == metadata_path && !claimed.properties) {
-                PABAL_TRY(check_who_votes(names_others, options, claimed.path));
-                auto formatted = write_first_voters(disk, claimed.path, config, &first,
-                                                    &properties.directory_id, now);
+                const IoStatus formatted = format_metadata_log(disk, config, *purpose, first,
+                                                               &properties.directory_id, now);
                 if (!formatted.ok()) return failed(claimed.path, formatted.error());
             }
             std::string file = claimed.path + "/" + std::string(metadata::meta_properties_file);

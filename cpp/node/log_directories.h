@@ -1,6 +1,6 @@
 // Prepares the log directories of a node before anything in them is read: creates them, locks them
 // against other processes, and checks in meta.properties that they belong to this node and cluster.
-// Empty directories are formatted, as by kafka-storage. Blocks; for the disk pool.
+// Empty directories are formatted if founding.h allows it. Blocks; for the disk pool.
 #pragma once
 
 #include <memory>

@@ -122,6 +122,7 @@ struct Node::Parts {
     Result<std::unique_ptr<io::Listener>> listen(const std::string& name,
                                                  const io::Address& address);
     Status bind();
+    void close_metadata_folder();
     void review_advertised_hosts() const;
     void review_absent_disks(const metadata::ClusterImage& image) const;
     // The part of the start that needs nothing but this node's settings and files.
@@ -340,6 +341,18 @@ void Node::Parts::review_advertised_hosts() const {
     }
 }
 
+// The log, its snapshots and the store hold SCRAM credentials and the passwords of links. Blocks.
+void Node::Parts::close_metadata_folder() {
+    const std::string folder = config.metadata_log_directory() + "/__cluster_metadata-0";
+    // The quorum reports a folder that cannot be created.
+    if (!options.make_private || !ports.disk.make_directories(folder).ok()) return;
+    // Only the folder's owner can do this, and some file systems have no modes.
+    if (const IoStatus closed = options.make_private(folder); !closed.ok()) {
+        log.warning("other users can read the passwords in the metadata; run chmod o= on it",
+                    {{"reason", closed.error().message}});
+    }
+}
+
 io::Task<Status> Node::Parts::prepare(runtime::ControllerOptions* controller_options) {
     for (const std::string& each : options.scram_users) {
         auto user = controller::parse_scram_user(each);
@@ -355,6 +368,7 @@ io::Task<Status> Node::Parts::prepare(runtime::ControllerOptions* controller_opt
         claimed.emplace(claim_log_directories(ports.disk, config, options, random, now));
         if (!claimed->ok()) return;
         directories = std::move(**claimed);
+        close_metadata_folder();
         for (const std::string& path : reserving_directories()) {
             if (keep_reserve(ports.disk, path, random)) continue;
             log.warning(
@@ -397,6 +411,7 @@ io::Task<Status> Node::Parts::dry_run() {
                     {{"directory", stored.folder()}});
     }
     forecast->formatted = directories.formatted;
+    forecast->slips = options.slips;
     forecast->founds_cluster = quorum->is_leader() && stored.image().offset() < Offset(0);
     review_absent_disks(stored.image());
     security.apply(stored.image());
@@ -550,6 +565,11 @@ io::Task<Status> Node::Parts::start() {
     runtime::ControllerOptions controller_options;
     Status prepared = co_await prepare(&controller_options);
     if (!prepared.ok()) co_return prepared;
+    if (!options.may_found && config.is_controller() &&
+        std::ranges::count(directories.formatted, config.metadata_log_directory()) > 0) {
+        log.info("the metadata directory was empty, so this node waits for its cluster. For a new "
+                 "cluster, stop it, empty the directory, and run it once with --format");
+    }
     Status opened = co_await open(std::move(controller_options));
     if (!opened.ok()) co_return opened;
     if (config.is_controller()) controller_registration->start();

@@ -30,8 +30,12 @@ struct NodeOptions {
     // Formatted directories must have this cluster id, and empty ones get it. Without it, an empty
     // directory gets a random id.
     std::optional<std::string> cluster_id;
-    // Formats empty log directories at startup, as kafka-storage does. If false, they are an error.
-    bool format_empty_directories = true;
+    // Empty log directories may be formatted for a new cluster. Otherwise they only join one.
+    bool may_found = true;
+    // Names the misspelt settings with which no cluster is founded; see metadata/setting_slips.h.
+    std::string slips;
+    // Closes a directory to the other users of the machine. Called on the disk pool, if it is set.
+    std::function<IoStatus(const std::string&)> make_private;
     // Holds space for a start or a stop on a full disk; see reserve.h.
     bool reserves_space = false;
     // False if all nodes of the cluster have the same clock, because they run in one process.
@@ -50,10 +54,6 @@ struct NodeOptions {
     std::string host_name = "localhost";
     // Looks up the name that Kafka uses for that purpose. Called on the disk pool, if it is set.
     std::function<std::optional<std::string>()> find_canonical_host_name;
-    // Looks up whether a host is this machine; nothing if it is unknown. Called on the disk pool.
-    std::function<std::optional<bool>(const std::string&)> is_own_host = [](const std::string&) {
-        return std::nullopt;
-    };
     // Called once, on the first shard, when the node can no longer serve because its metadata log
     // or its last log directory failed. The owner must then stop the node.
     std::function<void(const std::string& why)> on_failure;
@@ -82,6 +82,7 @@ struct DryRun {
     std::vector<std::string> formatted;   // The log directories that are empty.
     std::vector<std::string> busy_ports;  // The addresses at which another process listens.
     bool founds_cluster = false;
+    std::string slips;  // As in NodeOptions.
 };
 
 class Node {

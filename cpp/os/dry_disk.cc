@@ -290,8 +290,9 @@ IoStatus DryDisk::rename(const std::string& from, const std::string& to) {
 
 IoStatus DryDisk::remove(const std::string& path) {
     const std::lock_guard lock(mutex_);
-    PABAL_TRY_ASSIGN(const bool is_there, exists(path));
-    if (!is_there) return {};
+    const auto is_there = exists(path);
+    if (!is_there.ok()) return system_error(is_there.error().errno_value, "cannot remove " + path);
+    if (!*is_there) return {};
     PABAL_TRY(check_parent(path, "cannot remove " + path));
     if (const auto file = copy_of(path); file.ok())
         taken_bytes(path) -= static_cast<std::int64_t>(*(*file)->size());

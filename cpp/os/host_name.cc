@@ -1,13 +1,11 @@
 #include "os/host_name.h"
 
-#include <ifaddrs.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstring>
-#include <set>
+#include <cerrno>
 
 #include "os/socket_address.h"
 
@@ -35,26 +33,6 @@ std::optional<std::string> find_canonical_host_name() {
     const bool leads_back =
         named.ok() && std::ranges::count(*named, own.address(), &SocketAddress::address) > 0;
     return leads_back ? std::string(name) : own.address().host;
-}
-
-std::optional<bool> is_own_host(const std::string& host) {
-    const auto candidates = resolve({host}, Purpose::connect);
-    ifaddrs* interfaces = nullptr;
-    if (!candidates.ok() || getifaddrs(&interfaces) != 0) return std::nullopt;
-    std::set<std::string> own;
-    for (const ifaddrs* each = interfaces; each != nullptr; each = each->ifa_next) {
-        const int family = each->ifa_addr != nullptr ? each->ifa_addr->sa_family : AF_UNSPEC;
-        if (family != AF_INET && family != AF_INET6) continue;
-        SocketAddress address;
-        address.length = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-        std::memcpy(address.get(), each->ifa_addr, address.length);
-        own.insert(address.address().host);
-    }
-    freeifaddrs(interfaces);
-    return std::ranges::all_of(*candidates, [&own](const SocketAddress& candidate) {
-        const std::string address = candidate.address().host;
-        return address.starts_with("127.") || address == "0.0.0.0" || own.contains(address);
-    });
 }
 
 }  // namespace pabal::os

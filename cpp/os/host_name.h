@@ -14,7 +14,4 @@ std::string host_name();
 // fails. Blocks.
 std::optional<std::string> find_canonical_host_name();
 
-// Returns whether all addresses of the host are this machine's; nothing if a look-up fails. Blocks.
-std::optional<bool> is_own_host(const std::string& host);
-
 }  // namespace pabal::os

@@ -401,10 +401,11 @@ def test_a_group_continues_after_its_coordinator_was_killed() -> None:
 def test_the_properties_of_a_single_server_work(tmp_path: Path) -> None:
     """The first example of docs/guides/servers.md, on free ports."""
     text, *_ = re.findall(r"```properties\n(.*?)```", SERVERS, re.DOTALL)
-    (command,) = re.findall(r"```sh\n(pabal-server .*?)\n```", SERVERS, re.DOTALL)
+    formatting, command = re.findall(r"```sh\n(pabal-server .*?)\n```", SERVERS, re.DOTALL)
     text = with_ports(text, dict(zip(("9092", "9093"), free_ports(2), strict=True)))
     properties = text.replace("/var/lib/pabal", str(tmp_path / "data"))
     (tmp_path / "server.properties").write_text(properties, encoding="utf-8")
+    subprocess.run([server_program(), *formatting.split()[1:]], cwd=tmp_path, check=True)
     program, *arguments = command.split()
     assert program == "pabal-server"
     with subprocess.Popen(

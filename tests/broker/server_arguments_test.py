@@ -71,6 +71,7 @@ def formatted(*arguments: str | Path) -> None:
 )
 def test_the_file_needs_no_option(program: list[str], file: Path, tmp_path: Path) -> None:
     overrides = ["--override", "node.id=7", "--override", f"log.dirs={tmp_path}/other"]
+    formatted(file, *overrides)
     assert ready_line(*program, file, *overrides).startswith("ready port=")
     assert read_properties(tmp_path / "other/meta.properties")["node.id"] == "7"
 

@@ -284,6 +284,60 @@ def test_brokers_of_a_zookeeper_cluster_do_not_start_apart(name):
         properties_of(ZOOKEEPER | {f"KAFKA_{name}": "2"})
 
 
+def test_of_the_brokers_0_and_1_only_one_founds_a_cluster(tmp_path):
+    variables = ZOOKEEPER | {"KAFKA_BROKER_ID": "0", "KAFKA_LOG_DIRS": str(tmp_path)}
+    with pytest.raises(PabalError, match="only one, remove KAFKA_ZOOKEEPER_CONNECT"):
+        properties_of(variables)
+    assert properties_of(variables | {"KAFKA_ZOOKEEPER_CONNECT": ""})["broker.id"] == "0"
+    (tmp_path / "meta.properties").touch()
+    assert properties_of(variables)["broker.id"] == "0"
+
+
+@pytest.mark.parametrize(
+    ("variable", "meant", "stops_old_node"),
+    [
+        ("KAFKA_LOG_RETENTION_HOUR", "KAFKA_LOG_RETENTION_HOURS", True),
+        ("KAFKA_CFG_LOG_RETENTION_HOURS", "KAFKA_LOG_RETENTION_HOURS", True),
+        ("KAFKA_RETENTION_MS", "KAFKA_LOG_RETENTION_MS", True),
+        ("KAFKA_CLEANUP_POLICY", "KAFKA_LOG_CLEANUP_POLICY", True),
+        ("KAFKA_MIN_INSYNC_REPLICA", "KAFKA_MIN_INSYNC_REPLICAS", False),
+        ("KAFKA_METADATA_LOG_DIRS", "KAFKA_METADATA_LOG_DIR", False),
+    ],
+)
+def test_a_slip_that_could_lose_records_is_refused(tmp_path, variable, meant, stops_old_node):
+    variables = KRAFT | {"KAFKA_LOG_DIRS": str(tmp_path), variable: "2"}
+    with pytest.raises(PabalError, match=f"{variable} is not a setting.*write {meant},"):
+        properties_of(variables)
+    properties_of(variables | {meant: "2"})
+    (tmp_path / "meta.properties").touch()
+    with pytest.raises(PabalError) if stops_old_node else ExitStack():
+        properties_of(variables)
+
+
+@pytest.mark.parametrize(
+    "variable",
+    [
+        "KAFKA_REPLICATION_FACTOR",  # With the default's value.
+        "KAFKA_CONFLUENT_LICENSE_TOPIC_REPLICATION_FACTOR",
+        "KAFKA_LOG_RETENTION_CHECK_INTERVALS_MS",
+        "KAFKA_LOG4J_LOGGERS",
+    ],
+)
+def test_a_variable_that_loses_nothing_is_only_reported(variable):
+    assert setup_from(KRAFT | {variable: "1"}, {}).warnings[0].startswith(f"ignoring {variable}")
+
+
+def test_the_manifest_opens_each_port_only_to_those_who_need_it():
+    documents = yaml.safe_load_all((EXAMPLES / "container" / "kubernetes.yaml").read_text())
+    specs = {document["kind"]: document["spec"] for document in documents}
+    policy, own = specs["NetworkPolicy"], specs["StatefulSet"]["selector"]
+    admitted = {
+        port["port"]: rule.get("from") for rule in policy["ingress"] for port in rule["ports"]
+    }
+    assert (policy["podSelector"], policy["policyTypes"]) == (own, ["Ingress"])
+    assert admitted == {9093: [{"podSelector": own}], 9092: [{"podSelector": {}}], 9644: None}
+
+
 def test_a_volume_of_a_zookeeper_cluster_is_refused(start, tmp_path):
     (tmp_path / "meta.properties").write_text("version=0\nbroker.id=1\n")
     plain = {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "MY_TLS:PLAINTEXT,RAFT:PLAINTEXT"}

@@ -145,7 +145,8 @@ def test_intact_nodes_name_the_node_that_has_founded_a_second_cluster(operator):
     for name in ("node1", "node2"):
         operator.nodes[name].run("sh stop.sh")
     # A node follows only a leader whose epoch is newer than its own, and each start begins one.
-    for start in ("sh start.sh --standalone", *["sh stop.sh; sh start.sh"] * 3):
+    empty.run(f"pabal-server server.properties --format --standalone --cluster-id {CLUSTER_ID}")
+    for start in ("sh start.sh", *["sh stop.sh; sh start.sh"] * 3):
         empty.run(f"rm server.log; {start}")
         empty.run("until grep -qs role=leader server.log; do sleep 0.1; done")
     intact.run(f"sh start.sh; {AWAIT_EXIT}")

@@ -11,6 +11,7 @@ import weakref
 
 import pytest
 
+from pabal._base.programs import FORMAT_AT_START
 from pabal.cluster.process import ServerProcess, properties_text, server_program
 from pabal.errors import PabalError
 
@@ -19,11 +20,14 @@ UNFORESEEABLE = re.compile(
     "Address already in use|is in use by|exited with -|"
     "the controller rejected|could not register within|is registered and running"
 )
+SLIP = "this node would start, but ignore a setting"
 
 
-def dry_run(properties, *arguments, launcher=()):
+def dry_run(properties, *arguments, launcher=(), founds=True):
+    """With ``founds``, it tries the start of a `ServerProcess`, which formats empty directories."""
+    formatting = [FORMAT_AT_START] * founds
     return subprocess.run(
-        [*launcher, server_program(), "--dry-run", *arguments, "/dev/stdin"],
+        [*launcher, server_program(), *formatting, "--dry-run", *arguments, "/dev/stdin"],
         input=properties_text(properties),
         capture_output=True,
         text=True,
@@ -34,7 +38,7 @@ def dry_run(properties, *arguments, launcher=()):
 
 def assert_agree(dry, failure):
     """``failure`` is the error of the real start, or None if the server has become ready."""
-    if dry.returncode == 0:
+    if dry.returncode == 0 or SLIP in dry.stderr:
         assert not failure or UNFORESEEABLE.search(str(failure)), f"the dry run missed: {failure}"
         return
     reason = re.sub(r"^pabal-server: (this node would not start: )?", "", _last_line(dry.stderr))

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import subprocess
 import urllib.error
 import urllib.request
 from contextlib import ExitStack
 
+from pabal._base.programs import FORMAT_AT_START
 from pabal.cluster.process import ServerProcess
 from support.kafka import free_ports
 
@@ -16,7 +18,12 @@ PATIENCE = 60.0
 
 def launcher_of(program):
     """A launcher that runs this `pabal-server` instead of the installed one, its first argument."""
-    return ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())] if program else []
+    if not program:
+        return []
+    # Releases up to 0.7.0 format without the second argument, and name it in their refusal.
+    tried = subprocess.run([program, FORMAT_AT_START], capture_output=True, text=True, check=False)
+    count = 2 if FORMAT_AT_START in tried.stderr else 1
+    return ["sh", "-c", f'shift {count}; exec "$0" "$@"', str(program.resolve())]
 
 
 class Server:

@@ -10,7 +10,10 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
-__all__ = ["native_program", "run_server", "run_simulator"]
+__all__ = ["FORMAT_AT_START", "native_program", "run_server", "run_simulator"]
+
+# Lets pabal-server found a cluster on empty log directories, without a separate --format.
+FORMAT_AT_START = "--format-at-start"
 
 
 def native_program(name: str) -> Path:

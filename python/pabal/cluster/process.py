@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import IO, NamedTuple
 
 from pabal._base import watchdog
-from pabal._base.programs import native_program
+from pabal._base.programs import FORMAT_AT_START, native_program
 from pabal._base.properties import properties_text
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal.errors import PabalError
@@ -67,18 +67,20 @@ def start_server(
     arguments: Sequence[str] = (),
     launcher: Sequence[str] = (),
     descriptors: Sequence[int] = (),
+    founds: bool = True,
 ) -> tuple[subprocess.Popen[bytes], int]:
     """Start ``pabal-server`` in a session of its own, with its output in ``log``.
 
     It reads its properties from the file ``config``, or without one from a pipe, its ``stdin``.
-    It inherits ``descriptors``.
+    It inherits ``descriptors``. With ``founds``, an empty log directory may begin a new cluster.
 
     Returns
     -------
     tuple
         The process, and the pipe on which it reports that it is ready. The caller closes the pipe.
     """
-    command = [*launcher, str(server_program()), "--config", config or "/dev/stdin"]
+    command = [*launcher, str(server_program()), *[FORMAT_AT_START] * founds]
+    command += ["--config", config or "/dev/stdin"]
     if cluster_id is not None:
         command += ["--cluster-id", cluster_id]
     reader, writer = os.pipe()

@@ -15,16 +15,16 @@ __all__ = ["add_options"]
 
 # What pabal-server takes besides its properties. It checks these itself.
 _SERVER_FLAGS = {
-    "--standalone": "format an empty log directory with this controller as the only voter",
-    "--no-initial-controllers": "format an empty log directory for joining an existing quorum",
-    "--format": "format the empty log directories, and exit",
+    "--standalone": "with --format: make this controller the only voter",
+    "--no-initial-controllers": "let a controller with an empty directory join an existing quorum",
+    "--format": "format the empty log directories, and exit; a new cluster needs this once",
     "--recover-quorum": "after the loss of a majority: make this node the only voter, and exit",
     "--yes": "do not ask before --recover-quorum",
 }
 _SERVER_OPTIONS = {
     "--override NAME=VALUE": "a property that takes precedence over the file; repeatable",
     "--cluster-id ID": "the id with which empty log directories are formatted",
-    "--initial-controllers LIST": "the first voters, as ID@HOST:PORT:DIRECTORY,...",
+    "--initial-controllers LIST": "with --format: the first voters, as ID@HOST:PORT:DIRECTORY,...",
     "--add-scram USER": "a first user, as SCRAM-SHA-256=[name=NAME,password=PASSWORD]; repeatable",
     "--log-level LEVEL": "debug, info, warning or error",
 }

@@ -11,7 +11,7 @@ from pabal._base.properties import list_items
 from pabal.command.container.listeners import PROTOCOL_MAP, listeners_in, protocols_of
 from pabal.errors import PabalError
 
-__all__ = ["QUORUM_SETTINGS", "check_single_broker", "with_defaults"]
+__all__ = ["QUORUM_SETTINGS", "check_single_broker", "has_data", "with_defaults"]
 
 _CONTROLLERS = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
 QUORUM_SETTINGS = ("process.roles", "controller.listener.names", *_CONTROLLERS)
@@ -36,7 +36,9 @@ def check_single_broker(properties: Mapping[str, str]) -> None:
     Only ZooKeeper knew the other brokers, so each of them would become a cluster of its own.
     """
     factors = {"offsets.topic.replication.factor": "3", **properties}
-    is_first = properties.get("broker.id", properties.get("node.id", "1")) in ("-1", "0", "1")
+    own_id = properties.get("broker.id", properties.get("node.id", "1"))
+    # Of the brokers 0 and 1, only one may found a cluster. An only broker usually has the id 1.
+    is_first = own_id in ("-1", "1") or (own_id == "0" and has_data(properties))
     if is_first and all(factors[name] == "1" for name in factors if "replication.factor" in name):
         return
     raise PabalError(
@@ -44,6 +46,12 @@ def check_single_broker(properties: Mapping[str, str]) -> None:
         "cluster with several brokers. If it is the only one, remove KAFKA_ZOOKEEPER_CONNECT. "
         f"Otherwise, {_NAME_CONTROLLERS}"
     )
+
+
+def has_data(properties: Mapping[str, str]) -> bool:
+    """Return whether a log directory is formatted, so that the node has a cluster already."""
+    folders = properties.get("log.dirs") or properties.get("log.dir") or _data_folder()
+    return any(os.path.exists(f"{folder}/meta.properties") for folder in list_items(folders))
 
 
 def with_defaults(given: Mapping[str, str]) -> dict[str, str]:

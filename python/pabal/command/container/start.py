@@ -13,10 +13,15 @@ from typing import IO, NamedTuple, NoReturn
 from pabal import _core
 from pabal._base.java_options import JAAS_FILE, KERBEROS_FILE, java_option
 from pabal._base.ports import free_port
-from pabal._base.programs import native_program
+from pabal._base.programs import FORMAT_AT_START, native_program
 from pabal._base.properties import properties_text, read_properties
-from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
-from pabal.command.container.variables import property_name, translate
+from pabal.command.container.defaults import (
+    QUORUM_SETTINGS,
+    check_single_broker,
+    has_data,
+    with_defaults,
+)
+from pabal.command.container.variables import property_name, refuse_slip, translate
 from pabal.errors import PabalError
 
 __all__ = ["Setup", "become_server", "setup_from"]
@@ -71,7 +76,10 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
         warnings.append("KAFKA_PROCESS_ROLES is not set: this broker cannot join others")
     unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
     warnings += [f"ignoring {name}{_remark(name, environment[name])}" for name in sorted(unused)]
-    return Setup(with_defaults(properties), arguments, warnings)
+    properties = with_defaults(properties)
+    for name in sorted(variables.keys() & unused):
+        refuse_slip(name, variables[name], properties, is_new=not has_data(properties))
+    return Setup(properties, arguments, warnings)
 
 
 def become_server(
@@ -101,9 +109,8 @@ def become_server(
         config.flush()
         config.seek(0)
         os.set_inheritable(config.fileno(), True)
-        os.execv(
-            program, [program, f"/dev/fd/{config.fileno()}", _READY_TEXT, *arguments, *options]
-        )
+        own = [f"/dev/fd/{config.fileno()}", FORMAT_AT_START, _READY_TEXT]
+        os.execv(program, [program, *own, *arguments, *options])
 
 
 def _is_about_logins(name: str) -> bool:

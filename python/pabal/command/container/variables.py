@@ -17,7 +17,7 @@ from pabal.command.container.listeners import PROTOCOL_MAP, listeners_in, protoc
 from pabal.config import BROKER
 from pabal.errors import PabalError
 
-__all__ = ["property_name", "translate"]
+__all__ = ["property_name", "refuse_slip", "translate"]
 
 _SECRETS = Path("/etc/kafka/secrets")
 # The images' own settings, which name a file in `_SECRETS`, and what each of them provides.
@@ -46,6 +46,8 @@ _RESTRICTIONS = (
     "ssl.truststore.filename",
     "ssl.truststore.location",
 )
+_ABOUT_RETENTION = re.compile("retention|cleanup|compaction")
+_ABOUT_COPIES = re.compile(r"replication|insync|isr|unclean|flush|quorum|rack|\.dir")
 _MECHANISMS = ("plain", "scram-sha-256", "scram-sha-512", "oauthbearer", "gssapi")
 
 
@@ -100,6 +102,25 @@ def translate(
             secrets[prefix + provided] = _secret(variable, values[variable], provided)
             unused += [rival] if rival else []
     return properties | secrets, unused
+
+
+def refuse_slip(variable: str, value: str, properties: Mapping[str, str], *, is_new: bool) -> None:
+    """Refuse an unused variable that was meant to keep records.
+
+    A slip about replicas or folders stops only a node that ``is_new``.
+    """
+    meant = _core.meant_setting(property_name(variable))
+    if meant not in BROKER:
+        return
+    default = BROKER[meant].default
+    actual = properties.get(meant, ",".join(default) if isinstance(default, list) else str(default))
+    if value.strip() in ("", actual):
+        return
+    if _ABOUT_RETENTION.search(meant) or (is_new and _ABOUT_COPIES.search(meant)):
+        raise PabalError(
+            f"{variable} is not a setting, and ignoring it could lose records: "
+            f"write KAFKA_{meant.upper().replace('.', '_')}, or remove it"
+        )
 
 
 def _unescaped(variable: str, value: str) -> str:

@@ -1,4 +1,4 @@
-"""Behaviour of the servers of 0.3.0 on which users' tests can rely."""
+"""Timers and counters of servers on which users' tests can rely."""
 
 import pytest
 
@@ -25,19 +25,6 @@ def test_the_longest_transaction_timeout_fires():
         cluster.clock.advance("25d")
         with cluster.admin() as admin:
             cluster.wait_until(lambda: admin.list_transactions()[0].state == "CompleteAbort")
-
-
-@pytest.mark.parametrize("threads", [-1, "auto"])
-def test_an_unusable_number_of_cleaner_threads_is_accepted_and_compacts(threads):
-    with pabal.Cluster() as cluster, cluster.admin() as admin:
-        admin.alter_configs("broker", 0, {"log.cleaner.threads": threads})
-        assert admin.describe_configs("broker", 0)["log.cleaner.threads"].value == str(threads)
-        config = {"segment.ms": 1000, "min.cleanable.dirty.ratio": 0}
-        prices = cluster.create_topic("prices", partitions=1, compact=True, config=config)
-        for cents in range(3):
-            prices.write([{"item": "tea", "cents": cents}], key="item")
-            cluster.clock.advance("1m")
-        cluster.wait_until(lambda: len(prices.read()) < 3)
 
 
 def test_the_check_of_a_controller_counts_as_no_error(tmp_path):
