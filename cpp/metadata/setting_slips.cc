@@ -37,7 +37,6 @@ constexpr std::pair<std::string_view, std::string_view> stems[] = {
     {"log.retention", "log.retention.ms"},
     {"retention", "log.retention.ms"},
     {"offsets.retention", "offsets.retention.minutes"},
-    {"log.cleanup", "log.cleanup.policy"},
     {"default.replication", "default.replication.factor"},
     {"replication.factor", "default.replication.factor"},
     {"min.insync", "min.insync.replicas"},

@@ -43,6 +43,16 @@ bool is_unused(io::Disk& disk, const std::string& folder) {
     });
 }
 
+// Returns whether the node has ever followed or led a quorum.
+bool has_records(io::Disk& disk, const std::string& folder) {
+    const auto entries = disk.list(folder);
+    return entries.ok() && std::ranges::any_of(*entries, [](const io::DirectoryEntry& entry) {
+               const auto snapshot = metadata::SnapshotId::parse(entry.name);
+               return snapshot ? snapshot->end_offset > Offset(0)
+                               : entry.name.ends_with(".log") && entry.size > 0;
+           });
+}
+
 bool is_missing(io::Disk& disk, const std::string& path) {
     const auto exists = disk.exists(path);
     return exists.ok() && !*exists;
@@ -199,6 +209,11 @@ Result<raft::Voter> parse_voter(const std::string& text, const std::string& list
     return voter;
 }
 
+bool is_controller_with_seeds(const metadata::BrokerConfig& config) {
+    return config.is_controller() && config.quorum_voters().empty() &&
+           !config.quorum_bootstrap_servers().empty();
+}
+
 // Returns the initial voters for formatting, or nothing if they are static or not known yet. The
 // directory of this node is missing if it has no id yet.
 Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& config,
@@ -207,8 +222,7 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
     std::optional<raft::Voters> voters;
     if (options.first_voters == FirstVoters::by_configuration) {
         // A controller with bootstrap servers leads only if its directory names it as a voter.
-        if (config.is_controller() && config.quorum_voters().empty() &&
-            !config.quorum_bootstrap_servers().empty() && !names_other_controllers(config, options))
+        if (is_controller_with_seeds(config) && !names_other_controllers(config, options))
             voters = raft::Voters{own_voter(config, {.own = options.host_name})};
         return voters;
     }
@@ -391,8 +405,8 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
         PABAL_TRY_ASSIGN(purpose, purpose_of_empty_directory(config, options));
     }
     const std::string metadata_folder = metadata_path + "/" + std::string(metadata_log);
-    const bool was_alone = was_only_voter(disk, metadata_folder, config.node_id());
-    const bool names_others = !was_alone && names_other_controllers(config, options);
+    const bool names_others = !was_only_voter(disk, metadata_folder, config.node_id()) &&
+                              names_other_controllers(config, options);
     const bool has_company = config.quorum_voters().size() > 1 || !config.is_controller() ||
                              names_others || (first && first->size() > 1);
     if (!cluster_id && has_company)
@@ -408,10 +422,10 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
         for (const std::string& path : paths)
             result.holds_partitions |= has_partition_folder(disk, path);
     // Formatting for a join leaves no trace, in pabal as in Kafka. So a controller with bootstrap
-    // servers waits for them, even if they are its own, unless its data show that it is alone.
-    const bool has_seeds = config.is_controller() && config.quorum_voters().empty() &&
-                           !config.quorum_bootstrap_servers().empty();
-    result.joins = names_others || (has_seeds && !was_alone && !result.holds_partitions) ||
+    // servers waits for them, even if they are its own, unless it has data or is named as a voter.
+    const bool is_new_with_seeds = is_controller_with_seeds(config) && !result.holds_partitions &&
+                                   !has_records(disk, metadata_folder);
+    result.joins = names_others || is_new_with_seeds ||
                    options.first_voters == NodeOptions::FirstVoters::nobody_yet;
     if (!purpose && config.is_controller() && is_about_to_found(disk, metadata_folder, result))
         PABAL_TRY(check_founding(options));

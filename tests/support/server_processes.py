@@ -20,10 +20,11 @@ def launcher_of(program):
     """A launcher that runs this `pabal-server` instead of the installed one, its first argument."""
     if not program:
         return []
+    program = str(program.resolve())
     # Releases up to 0.7.0 format without the second argument, and name it in their refusal.
     tried = subprocess.run([program, FORMAT_AT_START], capture_output=True, text=True, check=False)
     count = 2 if FORMAT_AT_START in tried.stderr else 1
-    return ["sh", "-c", f'shift {count}; exec "$0" "$@"', str(program.resolve())]
+    return ["sh", "-c", f'shift {count}; exec "$0" "$@"', program]
 
 
 class Server:
