@@ -153,7 +153,8 @@ def test_empty_static_voters_join_but_are_no_majority(make):
     for node in nodes:
         node.start(*WITH_ID)
     second.await_ready()
-    assert pabal.Topic("orders", second.server.address).read().values == ["tea"]
+    with pabal.Cluster.connect(second.server.address) as cluster:
+        assert cluster.topic("orders").read().values == ["tea"]
 
 
 def test_an_only_voter_with_data_goes_on_leading(node):
