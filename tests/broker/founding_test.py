@@ -130,8 +130,9 @@ def test_empty_static_voters_join_but_are_no_majority(make):
     nodes = first, second, third = make(3)
     for node in (first, second):
         node.run("--format", *WITH_ID)
-    for node in nodes:
-        node.start(*WITH_ID)
+        node.start()
+    first.await_ready()
+    third.start(*WITH_ID)
     for node in nodes:
         node.await_ready()
     with pabal.Cluster.connect(third.server.address) as cluster:
