@@ -189,6 +189,16 @@ def test_a_data_folder_that_has_become_empty_is_refused(run: Run, tmp_path: Path
     assert run(f"topic list -b {address}") == "orders\n"
 
 
+def test_a_broker_whose_folder_has_become_empty_only_joins(run: Run, tmp_path: Path) -> None:
+    address = run(f"cluster up --port 0 --brokers 3 --data-dir {tmp_path} --topic orders")
+    run("cluster down")
+    shutil.rmtree(tmp_path / "broker-0")
+    run("cluster start 0")
+    eventually((tmp_path / "broker-0/__cluster_metadata-0/pabal-incomplete").exists)
+    run("cluster up")
+    assert run(f"topic list -b {address.split()[-1]}") == "orders\n"
+
+
 def test_a_data_folder_has_the_same_limits_in_python_and_the_shell(
     run: Run, tmp_path: Path
 ) -> None:

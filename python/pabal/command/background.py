@@ -350,10 +350,13 @@ class BackgroundCluster:
         deadline = monotonic() + timeout
         begun = [broker for broker in brokers or self.brokers if not broker.is_running]
         running = len(begun) + sum(broker.is_running for broker in self.brokers)
+        # After the first election, a broker with an empty folder may only join.
+        states = (path / "__cluster_metadata-0/quorum-state" for path in self.log_directories())
+        founds = not any(map(os.path.exists, states))
         processes = []
         try:
             for broker in begun:
-                processes.append(self._begin(broker, limits.properties))
+                processes.append(self._begin(broker, limits.properties, founds=founds))
                 self.save()  # Now, in case this command is killed.
             for broker, (process, reader) in zip(begun, processes, strict=True):
                 if 2 * running > len(self.brokers):
@@ -399,7 +402,7 @@ class BackgroundCluster:
         return Limits(self.data_dir, defaults, self.config)
 
     def _begin(
-        self, broker: BackgroundBroker, config: Mapping[str, str]
+        self, broker: BackgroundBroker, config: Mapping[str, str], *, founds: bool
     ) -> tuple[subprocess.Popen[bytes], int]:
         from pabal.cluster.process import properties_text, start_server
 
@@ -423,7 +426,9 @@ class BackgroundCluster:
         path.write_text(properties_text(properties), encoding="utf-8")
         arguments = self._prepare_faults(broker) if self.accepts_faults else []
         with open(self.log(broker), "ab") as log:
-            process, reader = start_server(str(path), log, self.cluster_id, arguments)
+            process, reader = start_server(
+                str(path), log, self.cluster_id, arguments, founds=founds
+            )
         broker.pid, broker.born = process.pid, start_time(process.pid)
         return process, reader
 
