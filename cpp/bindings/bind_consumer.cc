@@ -13,6 +13,7 @@
 #include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/pending_call.h"
+#include "bindings/loop_end.h"
 #include "bindings/reader.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
@@ -704,6 +705,7 @@ void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     bind_record_sieve(module);
+    bind_loop_end(module);
     bind_watched_list(module);
     module.def("count_signals", [] {
         auto counts = embedded::count_signals();

@@ -8,6 +8,7 @@
 #include "bindings/direct_calls.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
+#include "bindings/watched_list.h"
 #include "embedded/producer.h"
 #include "embedded/signal_counts.h"
 
@@ -50,7 +51,7 @@ public:
         // Only a plain int takes the fast path. Python converts or refuses any other limit.
         const long most =
             PyLong_CheckExact(limit.ptr()) ? PyLong_AsLongAndOverflow(limit.ptr(), &overflow) : 0;
-        if (most > 0 && source_->ask_for_more(holder_, caller)) {
+        if (most > 0 && !may_last_poll_have_failed() && source_->ask_for_more(holder_, caller)) {
             const py::list list = begin_list();
             source_->await_records(holder_, deadline, static_cast<std::size_t>(most), list,
                                    [this] { mark_signals(); });
@@ -62,13 +63,20 @@ public:
     PyObject* holders() const { return holders_.ptr(); }
 
 private:
+    static PyObject* polled_name() {
+        static PyObject* const name = PyUnicode_InternFromString("polled");
+        return name;
+    }
+    bool may_last_poll_have_failed() const {
+        const py::object polled = py::getattr(holders_, polled_name());
+        return !polled.is_none() && may_have_failed(polled);
+    }
     // Returns an empty list, which replaces that of the last poll.
     py::list begin_list() {
         auto* type = reinterpret_cast<PyTypeObject*>(list_type_.ptr());
         auto list = py::reinterpret_steal<py::list>(PyType_GenericAlloc(type, 0));
         if (!list) throw py::error_already_set();
-        static PyObject* const polled = PyUnicode_InternFromString("polled");
-        if (type != &PyList_Type) py::setattr(holders_, polled, list);
+        if (type != &PyList_Type) py::setattr(holders_, polled_name(), list);
         return list;
     }
     // Calls Python only if a signal has arrived, or a handler was set.

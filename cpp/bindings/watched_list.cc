@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "bindings/direct_calls.h"
+#include "bindings/loop_end.h"
 #include "bindings/released.h"
 
 namespace py = pybind11;
@@ -17,7 +18,7 @@ struct WatchedList {
     PyListObject list;
     PyObject* thread;          // The thread that began the latest loop; null before the first.
     Py_ssize_t reached_count;  // How many items the furthest loop has taken.
-    Py_ssize_t open_loop_count;
+    bool may_have_failed;
 };
 
 struct WatchedLoop {
@@ -31,6 +32,27 @@ PyTypeObject* watched_loop_type = nullptr;
 PyObject* islice_type = nullptr;
 PyObject* threading_module = nullptr;
 PyObject* current_thread_name = nullptr;
+PyObject* comprehension_suffix = nullptr;
+
+// Returns true if the running code is a generator or a comprehension.
+bool may_hide_exceptions() {
+    PyFrameObject* frame = PyEval_GetFrame();
+    if (frame == nullptr) return false;
+    PyCodeObject* code = PyFrame_GetCode(frame);
+    const bool may_hide =
+        (code->co_flags & (CO_GENERATOR | CO_ASYNC_GENERATOR)) != 0 ||
+        PyUnicode_Tailmatch(code->co_name, comprehension_suffix, 0, PY_SSIZE_T_MAX, 1) == 1;
+    Py_DECREF(code);
+    return may_hide;
+}
+
+// Returns false if the method has raised an exception.
+bool notify(WatchedList* list, const char* method) {
+    PyObject* result = unless_interpreter_ends(
+        [&] { return PyObject_CallMethod(reinterpret_cast<PyObject*>(list), method, nullptr); });
+    Py_XDECREF(result);
+    return result != nullptr;
+}
 
 PyObject* watched_list_iterate(WatchedList* self) {
     PyObject* thread = unless_interpreter_ends(
@@ -41,7 +63,6 @@ PyObject* watched_list_iterate(WatchedList* self) {
     if (loop == nullptr) return nullptr;
     Py_INCREF(self);
     loop->list = self;
-    ++self->open_loop_count;
     return &loop->base;
 }
 
@@ -62,13 +83,16 @@ void watched_list_free(WatchedList* self) {
 PyObject* watched_loop_next(WatchedLoop* self) {
     WatchedList* list = self->list;
     if (list == nullptr) return nullptr;
+    if (self->index == 0 && may_hide_exceptions() && !notify(list, "_note_first_step")) {
+        return nullptr;
+    }
     if (self->index < Py_SIZE(list)) {
         PyObject* item = list->list.ob_item[self->index++];
         list->reached_count = std::max(list->reached_count, self->index);
         return Py_NewRef(item);
     }
     list->reached_count = PY_SSIZE_T_MAX;  // Items that are appended later count as reached too.
-    --list->open_loop_count;
+    if (list->may_have_failed && !notify(list, "_note_last_step")) return nullptr;
     Py_CLEAR(self->list);
     return nullptr;
 }
@@ -88,6 +112,8 @@ int watched_loop_traverse(WatchedLoop* self, visitproc visit, void* arg) {
 void watched_loop_free(WatchedLoop* self) {
     PyTypeObject* type = Py_TYPE(self);
     PyObject_GC_UnTrack(self);
+    if (self->list != nullptr)
+        report_loop_end(reinterpret_cast<PyObject*>(self->list), "_note_end");
     Py_XDECREF(self->list);
     type->tp_free(self);
     Py_DECREF(type);
@@ -95,7 +121,12 @@ void watched_loop_free(WatchedLoop* self) {
 
 }  // namespace
 
+bool may_have_failed(py::handle list) {
+    return reinterpret_cast<WatchedList*>(list.ptr())->may_have_failed;
+}
+
 void bind_watched_list(py::module_& module) {
+    comprehension_suffix = PyUnicode_InternFromString("comp>");
     islice_type = py::getattr(py::module_::import("itertools"), "islice").release().ptr();
     threading_module = py::module_::import("threading").release().ptr();
     current_thread_name = PyUnicode_InternFromString("current_thread");
@@ -118,7 +149,7 @@ void bind_watched_list(py::module_& module) {
     static PyMemberDef members[] = {
         {"thread", T_OBJECT, offsetof(WatchedList, thread), READONLY, nullptr},
         {"reached_count", T_PYSSIZET, offsetof(WatchedList, reached_count), READONLY, nullptr},
-        {"open_loop_count", T_PYSSIZET, offsetof(WatchedList, open_loop_count), READONLY, nullptr},
+        {"may_have_failed", T_BOOL, offsetof(WatchedList, may_have_failed), 0, nullptr},
         {}};
     static PyType_Slot slots[] = {{Py_tp_base, &PyList_Type},
                                   {Py_tp_members, members},

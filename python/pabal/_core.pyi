@@ -869,7 +869,11 @@ class CommittedPosition:
 class WatchedList(list[Record]):
     thread: Thread | None
     reached_count: int
-    open_loop_count: int
+    may_have_failed: bool
+
+@final
+class LoopEnd:
+    def __new__(cls, callback: Callable[[type[BaseException] | None], None], /) -> LoopEnd: ...
 
 class StepPermit:
     def grant(self, holder: int, caller: object, /) -> None: ...

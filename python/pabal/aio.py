@@ -27,7 +27,7 @@ import re
 import sys
 import threading
 from abc import abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sized
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, overload
@@ -488,9 +488,10 @@ class Transaction(Connected):
 class _LoopOverConsumer:
     """One ``async for``. Unlike a generator, it goes on after a step that was cancelled."""
 
-    def __init__(self, consumer: Consumer) -> None:
+    def __init__(self, consumer: Consumer, holder: Holder) -> None:
         self._consumer = consumer
-        self._holder = Holder()
+        self._holder = holder
+        self._has_begun = False
         self._worker = TaskWorker.current()
         consumer._poller.commits.track_sends()  # wait_for() may make each step in another task.
         self._topic_changes = consumer._poller.follower.pending
@@ -507,6 +508,9 @@ class _LoopOverConsumer:
         if is_quick and (record := self._quick_step()):
             return record
         consumer, poller = self._consumer, self._consumer._poller
+        if not self._has_begun:
+            self._has_begun = True
+            self._holder.watch.note_first_step()
         if not poller.is_closed:
             consumer._check_loop()
         has_asked = self._begin_step(self._worker)
@@ -593,22 +597,32 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         poller, caller = self._poller, TaskWorker.current()
         return await self._take(poller.poll(poller.take_arrow, timeout, limit, caller))
 
-    async def read(
+    def read(
         self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0
     ) -> AsyncIterator[Record]:
         """Yield the records up to the end that the partitions have when ``async for`` begins.
 
         See `pabal.Consumer.read`. Cancelling it loses nothing.
         """
-        poller = self._poller
-        reader = RangeReader(poller, timeout, limit)
-        quick_step = self._unless_blocking(poller.reader.quick_step)
+        reader = RangeReader(self._poller, timeout, limit)
+        steps = self._read_steps(reader, ranges)
+        return self._poller.holders.watched_async_loop(reader.holder, steps)
+
+    async def _read_steps(
+        self, reader: RangeReader, ranges: Ranges | None
+    ) -> AsyncGenerator[Record, None]:
+        poller, holder = self._poller, reader.holder
+        holder.watch.note_first_step()
+        steps = poller.core.reader(holder.number, poller.holders)
+        quick_step = self._unless_blocking(steps.quick_step)
         is_quick = reader.limit is None  # Quick steps are not counted.
         try:
             await self._take(reader.begin(ranges, TaskWorker.current()))
             while record := await self._take(reader.next_record(TaskWorker.current())):
                 yield record
-                while is_quick and poller.read is reader.identity and (record := quick_step()):
+                while is_quick and holder.is_noted and poller.read is reader.identity:
+                    if (record := quick_step()) is None:
+                        break
                     yield record
         finally:
             reader.close()
@@ -668,7 +682,8 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         await self._runs.run_in(self._loop, plan, TaskWorker.current())
 
     def __aiter__(self) -> AsyncIterator[Record]:
-        return _LoopOverConsumer(self)
+        holder = Holder()
+        return self._poller.holders.watched_async_loop(holder, _LoopOverConsumer(self, holder))
 
     def _unless_blocking(self, step: Callable[[], Record | None]) -> Callable[[], Record | None]:
         def unless_blocking() -> Record | None:

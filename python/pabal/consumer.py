@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import timedelta
 from types import TracebackType
@@ -358,16 +358,20 @@ class Consumer(Connected):
         """
         reader = RangeReader(self._poller, timeout, limit)
         self._take(reader.begin(ranges, ThreadWorker.current()))
-        return self._yielded(reader)
+        return self._poller.holders.watched_loop(reader.holder, self._read_steps(reader))
 
-    def _yielded(self, reader: RangeReader) -> Iterator[Record]:
+    def _read_steps(self, reader: RangeReader) -> Generator[Record, None, None]:
         # As a method, it keeps a consumer alive that nothing else refers to.
-        poller, quick_step = self._poller, self._poller.reader.quick_step
+        poller, holder = self._poller, reader.holder
+        holder.watch.note_first_step()
+        quick_step = self._core.reader(holder.number, poller.holders).quick_step
         is_quick = reader.limit is None  # Quick steps are not counted.
         with closing(reader):
             while record := self._take(reader.next_record(ThreadWorker.current())):
                 yield record
-                while is_quick and poller.read is reader.identity and (record := quick_step()):
+                while is_quick and holder.is_noted and poller.read is reader.identity:
+                    if (record := quick_step()) is None:
+                        break
                     yield record
 
     def __iter__(self) -> Iterator[Record]:
@@ -375,7 +379,8 @@ class Consumer(Connected):
 
         Each step counts as a poll, and marks the previous record as finished, so that it can be
         committed. A ``break`` skips no record: this consumer, or another member of its group,
-        continues with the next one.
+        continues with the next one. After an exception in the loop, a consumer that commits
+        automatically continues with the same record.
 
         Examples
         --------
@@ -387,7 +392,12 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        poller, holder, topic_changes = self._poller, Holder(), self._poller.follower.pending
+        holder = Holder()
+        return self._poller.holders.watched_loop(holder, self._loop_steps(holder))
+
+    def _loop_steps(self, holder: Holder) -> Generator[Record, None, None]:
+        poller, topic_changes = self._poller, self._poller.follower.pending
+        holder.watch.note_first_step()
         reader = self._core.reader(holder.number, poller.holders)
         quick_step = reader.quick_step
         while record := _next_record(poller, reader, holder):
@@ -565,7 +575,7 @@ class Consumer(Connected):
         ----------
         offsets : mapping, optional
             For each partition the offset of the next record to read. By default the current
-            positions of all assigned partitions.
+            positions of all assigned partitions, before any record that will be repeated.
         wait : bool
             With ``wait=False``, the call returns at once. If the commit then fails, the next
             `commit` or `close` raises the error.
@@ -766,15 +776,14 @@ class Consumer(Connected):
         """Leave the group and close the consumer. With automatic commits, commit first.
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
-        The last record of a loop, or the last batch of `poll`, is not committed if an exception is
-        under way, after Ctrl-C, or if a signal handler or another thread closes the consumer.
+        The last record of a loop, or the last batch of `poll`, is not committed if an exception has
+        ended its loop or is under way, after Ctrl-C, or if a signal handler or another thread closes the consumer.
         """
         self._call(closing_steps(self, timeout, ThreadWorker.current(), sys.exc_info()[1]))
 
     def _close_at_exit(self, error: BaseException | None) -> None:
         # Python does not tell the status of a sys.exit(), so the work may have failed.
         caller = ThreadWorker.current() if ending.has_returned() else None
-        self._poller.holders.is_unclosed = True
         self._call(closing_steps(self, ending.time_left(), caller, error))
 
     def __enter__(self) -> Self:

@@ -20,6 +20,9 @@ def work(interrupt=int, order=iter):
         if record.offset == 9:
             interrupt()
 
+def sorted_by_offset(records):
+    return sorted(records, key=lambda record: record.offset)
+
 def terminated(handler):
     signal.signal(SIGTERM, handler)
     work(lambda: signal.raise_signal(SIGTERM), list)
@@ -35,15 +38,18 @@ class Closer:
 """
 NORMAL = {
     "last line": "work()",
-    "exit": "with consumer: work(); sys.exit(0)",
-    "exit in try": "try: work(); sys.exit()\nfinally: consumer.close()",
-    "arrow": "with consumer: consumer.poll_arrow(60); sys.exit(0)",
+    "exit after a commit": "with consumer: work(); consumer.commit(); sys.exit(0)",
+    "exit after the block": "with consumer: work()\nsys.exit(0)",
+    "arrow": "with consumer: consumer.poll_arrow(60)",
     "break": "for record in consumer:\n if record.offset == 9: break",
     "to_thread": "with consumer: list(asyncio.run(asyncio.to_thread(consumer.poll, 60)))",
     "flag": "with consumer: terminated(lambda *_: None)",
     "flag, unclosed": "terminated(lambda *_: None)",
 }
 IN_DOUBT = {
+    "exit": "with consumer: work(); sys.exit(0)",
+    "exit in try": "try: work(); sys.exit()\nfinally: consumer.close()",
+    "exit in a loop over a copy": "with consumer: work(sys.exit, sorted_by_offset)",
     "failure": "with consumer: work(); sys.exit(1)",
     "unknown status": "work(); sys.exit('the database is down')",
     "exit in the loop": "with consumer: work(sys.exit)",
@@ -84,16 +90,17 @@ def test_the_end_of_a_script(cluster, topic, way):
     command = [sys.executable, "-c", code, cluster.bootstrap_servers, topic]
     said = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False).stderr
     if way in NORMAL:
-        assert cluster.group(topic).lag == 0
-        if way in ("to_thread", "flag"):
-            assert not said
-        else:
-            (line,) = said.splitlines()
-            assert ("whole last batch" if "sys.exit" in NORMAL[way] else "never closed") in line
-            assert f"({topic}-0 from offset {9 if way == 'break' else 0})" in line
+        assert (cluster.group(topic).lag, said) == (0, "")
     else:
         assert cluster.group(topic).lag == 10
-        assert f"will read {topic}-0 from offset 0 again" in said
+        assert f"will read {topic}-0 from offset 0 again" in said or way == "failed thread"
+
+
+def test_a_script_that_catches_an_error_and_never_closes(cluster, topic):
+    code = f"{START}\ntry: work(lambda: 1 / 0)\nexcept ZeroDivisionError: pass"
+    command = [sys.executable, "-c", code, cluster.bootstrap_servers, topic]
+    subprocess.run(command, timeout=90, check=True)
+    assert cluster.group(topic).lag == 10
 
 
 @pytest.mark.parametrize(
@@ -140,20 +147,11 @@ def test_ctrl_c_before_the_last_poll_is_forgotten(cluster, topic, ctrl_c):
 
 
 @pytest.mark.usefixtures("ctrl_c")
-@pytest.mark.parametrize("confirms", [False, True])
-def test_a_commit_after_a_new_handler_names_all_its_offsets(cluster, caplog, confirms):
-    topic = cluster.create_topic(fresh(), partitions=5)
-    for index in range(5):
-        topic.write(["tea"], partition=index)
-    with member(cluster, topic.name) as consumer:
-        names = {f"{topic.name}-{record.partition}" for record in consumer.poll(PATIENCE)}
-        signal.signal(signal.SIGINT, signal.default_int_handler)
-        if confirms:
-            consumer.commit()
-    lines = [line for line in caplog.messages if "Ctrl-C" in line]
-    assert len(lines) == (0 if confirms else 1)
-    assert all(f"{name} from offset 0" in line for name in names for line in lines)
-    assert cluster.group(topic.name).lag == 5 - len(names)
+def test_work_that_sets_a_handler_is_committed(cluster, topic):
+    with member(cluster, topic) as consumer:
+        consumer.poll(PATIENCE)
+        signal.signal(signal.SIGINT, signal.default_int_handler)  # As asyncio.run does.
+    assert cluster.group(topic).lag == 0
 
 
 def test_a_native_handler_in_front_of_the_counter_is_called_once(cluster, topic):

@@ -238,6 +238,8 @@ def commit(
         raise ValueError("commit() needs a consumer with a group_id")
     limit, waits = seconds(timeout, "timeout"), flag(wait, "wait")
     commits = poller.commits
+    if offsets is None:
+        poller.holders.take_back_failed()
     if offsets is None and poller.taker is None and poller.subscription.joins_group:
         positions, on_success = commits.changed_positions()
     else:

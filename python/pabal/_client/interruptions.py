@@ -32,20 +32,11 @@ class SignalMark:
         """Whether no signal has arrived since, and no handler was set."""
         return _core.count_signals() == (self._generation, self._counts)
 
-    def is_undisturbed(self) -> bool:
-        """Whether it is certain that no handler has run in the caller's thread since."""
-        return not _is_main_thread() or self.is_current()
-
     def was_interrupted(self) -> bool:
         """Whether Python's own handler has raised `KeyboardInterrupt` in that thread since."""
         _, counts = _core.count_signals()
         arrived = (number for number, _ in counts.items() - self._counts.items())
         return _is_main_thread() and signal.default_int_handler in map(self.handlers.get, arrived)
-
-    def has_lost_count(self) -> bool:
-        """Whether `was_interrupted` may be wrong, because setting a handler stops the count."""
-        is_counted = _is_main_thread() and signal.default_int_handler in self.handlers.values()
-        return is_counted and _core.count_signals()[0] != self._generation
 
 
 def is_in_handler(earlier: SignalMark | None) -> bool:

@@ -1,7 +1,7 @@
-"""The list that a poll returns, which knows the records that the program has never got from it.
+"""The list that a poll returns, which knows how the loops over it have ended.
 
-An exception that the program catches before ``close()`` leaves no trace. Without this list, the
-rest of the batch would then be committed unseen.
+The records that a loop has stopped short of stay unfinished when the consumer closes. After an
+exception in a loop, all do, because the program may have only collected the earlier ones.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, SupportsIndex
 
+from pabal._client.loop_watch import LoopWatch
 from pabal._core import Record, WatchedList
 
 __all__ = ["PolledRecords"]
@@ -22,6 +23,23 @@ class PolledRecords(WatchedList):
     def _picked(self) -> set[int]:
         """The ids of the records that were taken without a loop."""
         return set()
+
+    @cached_property
+    def watch(self) -> LoopWatch:
+        """What is known about the work on the records."""
+        return LoopWatch()
+
+    def _note_first_step(self) -> None:
+        self.watch.note_first_step()
+        self.may_have_failed = True
+
+    def _note_last_step(self) -> None:
+        self.watch.note_last_step()
+        self.may_have_failed = self.watch.has_failed
+
+    def _note_end(self, error: type[BaseException] | None) -> None:
+        self.watch.note_end(error)
+        self.may_have_failed = self.watch.has_failed or self.watch.is_in_doubt
 
     def __getitem__(self, index: SupportsIndex | slice, /) -> Any:
         picked = super().__getitem__(index)

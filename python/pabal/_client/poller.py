@@ -153,7 +153,7 @@ class Poller:
         return record
 
     def _note(self, holder: Holder, caller: Worker) -> None:
-        self.holders.note(holder, caller, is_batch=holder is POLLS)
+        self.holders.note(holder, caller)
         if self.read is None and self.taker is None:
             self.holders.permit_steps(holder, caller)
 

@@ -15,7 +15,7 @@ from pabal._base.arguments import LOG_END, LOG_START, mapping_of, topic_partitio
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
-from pabal._client.holders import POLLS, Worker
+from pabal._client.holders import POLLS, Holder, Worker
 from pabal._client.offset_lookups import Partition, list_offsets, settled_ends
 from pabal._client.poller import Poller
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
@@ -48,6 +48,7 @@ class RangeReader:
         self._rebalance_count = -1  # At the last look for new partitions.
         self._unread: dict[Partition, int] = {}  # The positions at the last wait.
         self.identity = object()
+        self.holder = Holder()  # For `next_record`.
         self.is_done = False
         if not self._timeout:
             raise ValueError("timeout must be more than 0")
@@ -90,14 +91,14 @@ class RangeReader:
     def next_record(self, caller: Worker) -> Steps[Record | None]:
         """Make a full step of the loop. Returns None at the end."""
         self._check_current()
-        self._poller.ask_for_more(POLLS, caller)
+        self._poller.ask_for_more(self.holder, caller)
         if self._count == self.limit:
             self.close()
         self._count += 1
         record = None
         while record is None and not self.is_done:
-            record = yield from self.advance(lambda: self._poller.take_next(POLLS))
-        self._poller.holders.note(POLLS, caller)
+            record = yield from self.advance(lambda: self._poller.take_next(self.holder))
+        self._poller.holders.note(self.holder, caller)
         return record
 
     def next_batch(self, caller: Worker) -> Steps[list[Record]]:
