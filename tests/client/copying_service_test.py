@@ -75,7 +75,7 @@ def run_together(plans: list[dict[str, Any]]) -> list[str]:
 
 def deploy_again_and_again(servers: str, seed: int) -> None:
     choices, source, target = random.Random(seed), fresh(), fresh()
-    consumer: dict[str, object] = {"group": source, "since": "earliest", "client_id": "copier"}
+    consumer: dict[str, object] = {"group": source, "client_id": "copier"}
     consumer["auto_commit_interval_ms"] = choices.choice([0, 30, 5000])
     if seed % 2:
         strategy = choices.choice(["range", "cooperative-sticky"])
@@ -123,9 +123,9 @@ def test_transactions_copy_once_and_tell_their_outcome(distant: pabal.Cluster, s
     choices = random.Random(seed)
     source, target = (distant.create_topic(fresh(), partitions=1) for _ in range(2))
     source.write([str(offset) for offset in range(RECORDS * 10)])
-    consumer = {"group": source.name, "since": "earliest", "enable_auto_commit": False}
+    consumer = {"group": source.name, "enable_auto_commit": False}
     shared = {"servers": distant.bootstrap_servers, "source": source.name, "target": target.name}
-    shared |= {"consumer": consumer | {"isolation_level": "read_committed"}}
+    shared |= {"consumer": consumer}
     for ending in "interrupt", "exception", "exit":
         plan = plan_of(choices, (False, ending)) | shared | {"is_transactional": True}
         (printed,) = run_together([plan | {"delay": choices.uniform(0, 0.05)}])
