@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable, Iterable, Mapping
+from contextvars import ContextVar
+from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
@@ -37,8 +39,7 @@ from pabal.waits.groups import Commits, Named, final_commits, topic_names, until
 from pabal.waits.loop import NotYet, Wait, local_cluster
 
 if TYPE_CHECKING:
-
-    pass
+    from typing_extensions import Self
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 
@@ -51,6 +52,11 @@ SHARE_COLUMNS = (
 )
 _UNKNOWN = "\N{EN DASH}"
 
+# The open ``with`` blocks of groups, from the outermost, and the offsets that each will commit.
+_blocks: ContextVar[tuple[tuple[Group, dict[TopicPartition, int]], ...]] = ContextVar(
+    "pabal_group_blocks", default=()
+)
+
 
 @guiding()
 class Group(GroupHandle):
@@ -58,6 +64,9 @@ class Group(GroupHandle):
 
     Get one from ``cluster.group(id)``. The group need not exist yet. It may also be a share group,
     whose start offsets take the place of committed offsets.
+
+    In a ``with`` block of the group, `Topic.read` and the frames take it as ``group=``. The block
+    commits what they have read, unless it ends with an exception.
 
     Examples
     --------
@@ -340,8 +349,7 @@ class Group(GroupHandle):
 
     def _offsets_to_copy(self, target: Client, timeout: float) -> dict[TopicPartition, int]:
         client = self._admin().within(timeout)
-        here, there = map(_requests.cluster.describe, (client, target.within(timeout)))
-        if here.cluster_id != there.cluster_id:
+        if not _is_same_cluster(client, target.within(timeout)):
             raise ValueError(
                 f"group {self._id} is in another cluster, where the same offsets may be other "
                 "records: reset to a time instead, or let a link copy the group"
@@ -423,6 +431,22 @@ class Group(GroupHandle):
     def _description(self, timeout: float | None = None) -> GroupDescription:
         return _requests.groups.describe(self._admin().within(timeout), self._id)
 
+    def __enter__(self) -> Self:
+        _blocks.set((*_blocks.get(), (self, {})))
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        blocks = list(_blocks.get())
+        _, offsets = blocks.pop(max(at for at, (group, _) in enumerate(blocks) if group is self))
+        _blocks.set(tuple(blocks))
+        if kind is None:
+            _requests.group_offsets.commit(self._admin(), self._id, offsets)
+
     def __repr__(self) -> str:
         return f"<pabal.Group {self._id!r}>"
 
@@ -497,6 +521,19 @@ def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits
         return final_commits(client, group.id, topics, local_cluster(client))
     except NotYet as reason:
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
+
+
+def offsets_of_block(client: Client, group_id: str) -> dict[TopicPartition, int] | None:
+    """Return the offsets that the group's ``with`` block will commit; None outside of one."""
+    for group, offsets in _blocks.get():
+        if group.id == group_id and _is_same_cluster(group._admin(), client):
+            return offsets
+    return None
+
+
+def _is_same_cluster(one: Client, other: Client) -> bool:
+    describe = _requests.cluster.describe
+    return one is other or describe(one).cluster_id == describe(other).cluster_id
 
 
 def group_of(admin: Callable[[], Client], login: Login, group_id: GroupName) -> Group:

@@ -87,7 +87,8 @@ def test_a_group_continues_where_another_has_stopped(connected):
         assert new.reset(bills, to=old) == {(bills.name, 2): 1}
         assert admin.reset_group_offsets(new, to=old) == offsets
         assert admin.list_group_offsets(new) == admin.list_group_offsets(old) == offsets
-    assert orders.read(group=new) == orders.read(group=old)
+    with new, old:
+        assert orders.read(group=new) == orders.read(group=old)
 
 
 def test_a_group_without_offsets_is_not_copied(cluster):

@@ -91,7 +91,8 @@ def test_faults_never_affect_the_methods_of_a_topic(pabal_cluster, pabal_topic, 
     fault = inject(pabal_cluster)
     pabal_topic.write(["tea", "mate"])
     assert pabal_topic.wait_for(2).values == ["tea", "mate"]
-    assert pabal_topic.read(group=fresh()).values == ["tea", "mate"]
+    with pabal_cluster.group(fresh()) as group:
+        assert pabal_topic.read(group=group).values == ["tea", "mate"]
     assert len(pabal_topic.search('"tea" in value')) == 1
     assert not fault.fired
 

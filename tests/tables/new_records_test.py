@@ -1,6 +1,7 @@
 """Reads that continue where the last one has ended."""
 
 import random
+from contextlib import suppress
 from typing import Any
 
 import polars as pl
@@ -13,7 +14,7 @@ from support.seed import SEED
 
 
 @pytest.mark.parametrize("where", [None, "n % 3 > 0", pl.col("n") % 3 > 0], ids=str)
-def test_each_record_comes_once(wide: Topic, where: Any) -> None:
+def test_each_record_comes_once(cluster: Cluster, wide: Topic, where: Any) -> None:
     draw = random.Random(SEED)
     bookmarks: list[Any] = [{"positions": {}}, {"group": wide.name}]
     seen: list[list[int]] = [[], []]
@@ -24,13 +25,15 @@ def test_each_record_comes_once(wide: Topic, where: Any) -> None:
         wide.write(rows, key="n", time="at", partitioner="java")
         for bookmark, numbers in zip(bookmarks, seen, strict=True):
             expected = len(numbers) + wide.count(where, limit=limit, **bookmark)
-            if draw.random() < 0.6:
-                numbers.extend(wide.to_polars(where, limit=limit, **bookmark)["n"])
-            else:
-                numbers.extend(row["n"] for row in wide.read(where, limit=limit, **bookmark))
+            with cluster.group(wide.name):
+                if draw.random() < 0.6:
+                    numbers.extend(wide.to_polars(where, limit=limit, **bookmark)["n"])
+                else:
+                    numbers.extend(row["n"] for row in wide.read(where, limit=limit, **bookmark))
             assert len(numbers) == expected
     assert sorted(seen[0]) == sorted(seen[1]) == [n for n in range(140) if where is None or n % 3]
-    assert wide.to_polars(where, **bookmarks[1]).shape == (0, 6)
+    with cluster.group(wide.name):
+        assert wide.to_polars(where, **bookmarks[1]).shape == (0, 6)
 
 
 def test_offsets_for_each_partition(wide: Topic) -> None:
@@ -42,11 +45,46 @@ def test_offsets_for_each_partition(wide: Topic) -> None:
         wide.read(since={4: 0})
 
 
-def test_a_read_that_fails_keeps_its_position(topic: Topic) -> None:
+def test_a_read_that_fails_keeps_its_position(cluster: Cluster, topic: Topic) -> None:
     topic.write([{"n": 1}, {"n": "many"}])
-    with pytest.raises(SerializationError):
-        topic.to_pandas(group=topic.name)
-    assert len(topic.read(group=topic.name)) == 2
+    with cluster.group(topic.name):
+        with pytest.raises(SerializationError):
+            topic.to_pandas(group=topic.name)
+        assert len(topic.read(group=topic.name)) == 2
+
+
+@pytest.mark.parametrize("method", ["read", "head", "to_polars", "to_pandas", "to_arrow"])
+def test_rows_are_committed_when_the_work_has_succeeded(cluster, topic, method):
+    topic.write([{"n": 1}, {"n": 2}])
+    read = getattr(topic, method)
+    with pytest.raises(ValueError, match=rf"with cluster.group\('{topic.name}'\):"):
+        read(group=topic.name)
+    for error in (OSError, SystemExit):
+        with suppress(error), cluster.group(topic.name):
+            assert len(read(group=topic.name)) == 2
+            raise error
+    with cluster.group(topic.name) as group:
+        assert [len(read(group=group)) for _ in range(2)] == [2, 0]
+    assert group.lag == 0
+
+
+def test_a_complete_file_is_committed(cluster, topic, tmp_path):
+    topic.write([{"n": 1}, {"n": 2}])
+    with suppress(OSError), cluster.group(topic.name):
+        topic.to_csv(tmp_path / "new.csv", group=topic.name)
+        raise OSError
+    assert topic.count(group=topic.name) == 2
+    topic.to_parquet(tmp_path / "new.parquet", group=topic.name)
+    assert topic.count(group=topic.name) == 0
+
+
+def test_a_block_belongs_to_one_cluster(cluster, topic):
+    topic.write(["tea"])
+    with Cluster() as other, other.group(topic.name), pytest.raises(ValueError, match="with"):
+        topic.read(group=topic.name)
+    with Cluster.connect(cluster.bootstrap_servers) as same, same.group(topic.name):
+        assert topic.read(group=topic.name).values == ["tea"]
+    assert cluster.group(topic.name).lag == 0
 
 
 @pytest.mark.filterwarnings("ignore:.*Open transactions")

@@ -385,7 +385,7 @@ class Topic(TopicHandle):
         """Read and decode all records that the topic has now. The result displays as a table.
 
         Each partition's records keep their order, and the partitions are merged by timestamp.
-        With ``group=``, it **commits** the offsets of that group, as a consumer would.
+        With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
 
         Parameters
         ----------
@@ -420,7 +420,7 @@ class Topic(TopicHandle):
     def head(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The first ``limit`` records of `read`.
 
-        With ``group=``, it **commits** the offsets of that group.
+        With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
 
         Examples
         --------
@@ -469,7 +469,7 @@ class Topic(TopicHandle):
         """The records as a frame: partition, offset, timestamp, key and a column for each field.
 
         The rows are in order of partition and offset. It needs pyarrow.
-        With ``group=``, it **commits** the offsets of that group.
+        With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
 
         Parameters
         ----------
@@ -536,7 +536,7 @@ class Topic(TopicHandle):
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pandas.DataFrame``.
 
-        With ``group=``, it **commits** the offsets of that group.
+        With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
 
         Examples
         --------
@@ -551,7 +551,7 @@ class Topic(TopicHandle):
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pyarrow.Table``.
 
-        With ``group=``, it **commits** the offsets of that group.
+        With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
 
         Examples
         --------
@@ -579,7 +579,7 @@ class Topic(TopicHandle):
         """
         from pabal.tables.exporting import export, write_parquet
 
-        with self._frames(where, options) as reader:
+        with self._frames(where, options, is_export=True) as reader:
             export(reader, path, write_parquet)
 
     def to_csv(
@@ -611,7 +611,7 @@ class Topic(TopicHandle):
         from pabal.tables.exporting import export, write_csv
 
         check_encoding(text(encoding, "encoding"))
-        with self._frames(where, options) as reader:
+        with self._frames(where, options, is_export=True) as reader:
             export(reader, path, partial(write_csv, encoding=encoding))
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
@@ -792,14 +792,20 @@ class Topic(TopicHandle):
             if isinstance(place, timedelta):
                 options[name] = place - ahead
 
-    def _check_may_commit(self, options: ReadOptions) -> None:
+    def _check_may_commit(self, options: ReadOptions, *, is_export: bool = False) -> None:
+        from pabal.tables.bookmarks import Bookmark
+
         if (group := options.get("group")) is not None:
             action = f"reading with group={named(group)!r}, which commits its offsets,"
             check_may_change(self._login({}), action)
+            if not is_export:  # A complete file leaves nothing for the caller to do.
+                Bookmark(self._name, self._admin, options).check_block()
 
     @contextmanager
-    def _frames(self, where: Filter, options: FrameOptions) -> Iterator[FrameReader]:
-        self._check_may_commit(options)
+    def _frames(
+        self, where: Filter, options: FrameOptions, *, is_export: bool = False
+    ) -> Iterator[FrameReader]:
+        self._check_may_commit(options, is_export=is_export)
         reader, scan = self._frame_reader(where, options)
         yield reader
         scan.commit()

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, MutableMapping
 from pabal._base.arguments import INT32, text, whole
 from pabal._requests import Client, group_offsets
 from pabal.descriptions import TopicPartition
+from pabal.group import offsets_of_block
 from pabal.tables.options import ReadOptions
 
 
@@ -30,18 +31,31 @@ class Bookmark:
         if self._group is None:
             return checked_offsets(self._positions, "positions")
         committed = group_offsets.committed(self._admin(), self._group)
+        offsets = {place: commit.offset for place, commit in committed.items()}
+        offsets |= offsets_of_block(self._admin(), self._group) or {}
         return {
-            partition: commit.offset
-            for (topic, partition), commit in committed.items()
-            if topic == self._topic and commit.offset >= 0
+            partition: offset
+            for (topic, partition), offset in offsets.items()
+            if topic == self._topic and offset >= 0
         }
 
+    def check_block(self) -> None:
+        """Refuse to return rows whose group would commit them before they are dealt with."""
+        if self._group is not None and offsets_of_block(self._admin(), self._group) is None:
+            raise ValueError(
+                f"reading with group={self._group!r} commits the rows once your code has dealt "
+                f"with them: put the read and that code in `with cluster.group({self._group!r}):`"
+            )
+
     def store(self, offsets: Mapping[int, int]) -> None:
-        """Replace the offsets of these partitions."""
+        """Replace the offsets of these partitions. In a block of the group, its end does that."""
         if self._group is None:
             self._positions.update(offsets)
+            return
+        named = {TopicPartition(self._topic, index): at for index, at in offsets.items()}
+        if (pending := offsets_of_block(self._admin(), self._group)) is not None:
+            pending.update(named)
         else:
-            named = {TopicPartition(self._topic, index): at for index, at in offsets.items()}
             group_offsets.commit(self._admin(), self._group, named)
 
 

@@ -49,7 +49,8 @@ class ReadOptions(TypedDict, total=False):
         Only what is new since the last read with this dict, which begins empty. A read that
         succeeds stores the next offset of each partition in it.
     group : str
-        The same with the committed offsets of a consumer group, which must have no members.
+        The same with the committed offsets of a consumer group, which must have no members. The
+        end of the block ``with cluster.group(name):`` commits them.
     key : object
         Only the records with this key, given as it was written or as a row shows it.
     latest : bool
