@@ -277,10 +277,9 @@ def test_closing_leaves_what_a_loop_over_a_poll_has_not_reached(cluster, commits
         producer.send_many(topic, [b"tea"] * 10)
     with cluster.consumer(topic, group=topic.name, since="earliest") as consumer:
         records = consumer.poll(PATIENCE)
-        with suppress(KeyboardInterrupt):
-            for record in records:
-                if record.offset == 3:
-                    raise KeyboardInterrupt
+        for record in records:
+            if record.offset == 3:
+                break
         if commits:
             consumer.commit()
     assert cluster.group(topic.name).lag == (0 if commits else 6)
