@@ -120,6 +120,11 @@ Status validate_of_link(std::string_view name, std::string_view value) {
         const auto pattern = TopicPattern::parse(std::string(value), std::string(name));
         return pattern.ok() ? Status() : Error{ErrorCode::invalid_config, pattern.error().message};
     }
+    // These are listed, unlike the settings for a login.
+    if ((key == "bootstrap.servers" || key.ends_with(".url")) && value.find('@') != value.npos) {
+        return Error{ErrorCode::invalid_config,
+                     std::string(name) + " has a login before an @: use the sasl.* settings"};
+    }
     if (const auto* row = find_link_config(wire::ConfigScope::broker, setting_of_link("NAME", key)))
         return check_link_value(*row, name, value);
     if (is_security_setting_of_broker(key)) return {};
