@@ -50,6 +50,9 @@ Result<PreparedCall> prepare(io::Disk& disk, HttpRequest request) {
     const bool secure = skip(&url, "https://");
     const bool has_scheme = secure || skip(&url, "http://");
     const std::string_view authority = url.substr(0, url.find('/'));
+    // It would be taken for the host name, which errors show.
+    if (authority.find('@') != authority.npos)
+        return security::invalid_setting("the URL must not have a login before an @");
     std::string_view host = authority;
     std::size_t port = secure ? 443 : 80;
     if (const auto colon = host.rfind(':'); colon != host.npos && !host.ends_with(']')) {

@@ -34,6 +34,10 @@ class StoreBusyError(OSError):
 
 def check_location(path: str, settings: Mapping[str, str], error: type[ValueError]) -> None:
     """Raise ``error`` unless a path and its settings for S3 fit together."""
+    # Errors and listings show both, so this comes first.
+    for name, url in (("path", path), ("endpoint", settings.get("endpoint", ""))):
+        if re.match(r"\w+:/+[^/]*@|\w+:/+[^/:]*:(?!\d+/).*@", url):
+            raise error(f"{name} has a login before an @: use access_key_id and secret_access_key")
     # Path() turns the two slashes of a URL into one.
     if not re.match(r"s3://[^/]|(?!\w+:/).", path):
         raise error(f"invalid path {path!r}: expected a folder or s3://bucket/prefix")

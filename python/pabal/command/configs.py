@@ -15,7 +15,7 @@ from pabal.command.terminal import print_json, print_table
 from pabal.config import BROKER
 from pabal.errors import InvalidConfigError, PabalError
 
-__all__ = ["add_options", "with_nearest_setting"]
+__all__ = ["add_options", "shown_value", "with_nearest_setting"]
 
 
 def add_options(parser: CommandParser) -> None:
@@ -85,7 +85,7 @@ def _alter(options: Namespace, changes: Sequence[tuple[str, str | None]]) -> int
         except InvalidConfigError as error:
             names = (name for name, _ in changes)
             raise with_nearest_setting(error, options.resource, names) from error
-    shown = {name: _shown(name, value) for name, value in changes}
+    shown = {name: shown_value(name, value) for name, value in changes}
     if options.json:
         return print_json(shown)
     for name, value in shown.items():
@@ -93,7 +93,7 @@ def _alter(options: Namespace, changes: Sequence[tuple[str, str | None]]) -> int
     return 0
 
 
-def _shown(name: str, value: str | None) -> str | None:
+def shown_value(name: str, value: str | None) -> str | None:
     """A value, unless it is a password. Listeners and links put a prefix before its name."""
     secrets = ("password", *(one.name for one in BROKER.values() if one.type == "password"))
     return "(hidden)" if value is not None and name.endswith(secrets) else value

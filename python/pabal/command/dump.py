@@ -14,6 +14,7 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._base.properties import read_properties
 from pabal._base.record_codec import Malformed
+from pabal.command.configs import shown_value
 from pabal.command.parser import CommandParser
 from pabal.command.records import json_of_bytes
 from pabal.command.terminal import coloured, print_error
@@ -210,7 +211,9 @@ def _decoded(decoder: str, decoded: Decoded) -> Document:
     document: Document = {"type": type_name(decoder, decoded.type), "version": decoded.version}
     if decoded.key is not None:
         document["key"] = plain(decoded.key)
-    document["value"] = plain(decoded.value)
+    document["value"] = value = plain(decoded.value)
+    if document["type"] == "CONFIG_RECORD":
+        value["value"] = shown_value(value["name"], value["value"])
     return document
 
 

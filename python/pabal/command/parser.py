@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import math
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -211,7 +212,9 @@ def name_value_pairs(words: Iterable[str]) -> Iterator[tuple[str, str]]:
         if not equals or not name:
             from pabal.errors import PabalError
 
-            raise PabalError(f"invalid setting {word!r}: expected NAME=VALUE")
+            # What follows another separator may be a password.
+            shown = re.sub(r"(?s)([:\s]).+", r"\1…", word)
+            raise PabalError(f"invalid setting {shown!r}: expected NAME=VALUE")
         yield name, value
 
 

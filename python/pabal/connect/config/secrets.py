@@ -37,6 +37,8 @@ _PASSWORDS = [
         r"((?:authorization|api.?key)\s*:\s*)([^|,\n]+)",
     )
 ]
+# A dsn without a scheme: Oracle's USER/PASSWORD@HOST, or USER:PASSWORD@HOST.
+_LOGIN = re.compile(r"^([\w.-]+[:/])(?!//)(.+)(?=@)")
 # A webhook's secret is any part of its URL but the host: a user, a folder or a value of the query.
 _WEB_URL = re.compile(
     r"(https?://)([^\s/?#@:]+(?=@))?((?:\$\{[^{}]*\}|[^\s/?#])*)(\S*)", re.IGNORECASE
@@ -88,6 +90,9 @@ class Secrets:
             if name in names or _SECRET_NAME.search(str(name)):
                 is_number = type(value) in (int, float)
                 concealed[name] = _mapped(str(value) if is_number else value, self._hide)
+            elif name == "dsn" and isinstance(value, str):
+                text = _LOGIN.sub(lambda match: match[1] + self._hide(match[2]), value)
+                concealed[name] = self._hide_passwords(text)
             elif isinstance(value, Mapping):
                 concealed[name] = self.conceal(value)
             elif isinstance(value, list | tuple):
