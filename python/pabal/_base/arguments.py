@@ -276,8 +276,9 @@ def topic_name(value: object) -> str:
         from pabal.errors import InvalidTopicError
 
         if is_address(name):
+            address = name.rpartition("@")[2]  # A password may stand before it.
             raise InvalidTopicError(
-                f"invalid topic name {_shown(name)}: pass an address as bootstrap_servers"
+                f"invalid topic name {_shown(address)}: pass an address as bootstrap_servers"
             )
         raise InvalidTopicError(
             f"invalid topic name {_shown(name)}: use 1 to 249 letters, digits, '.', '_' and '-', "
