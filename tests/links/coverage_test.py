@@ -88,7 +88,7 @@ def test_groups_that_are_not_copied(run, seoul, tokyo):
     problem = "problem: the offsets of group shipping are not copied"
     for words in ("fail-over source --dry-run", "promote source --dry-run"):
         assert problem in run(tokyo, words, 1)
-    assert problem in run(tokyo, "promote source")
+    assert problem in run(tokyo, "promote --force source")
     assert committed(tokyo, "billing") == 0
 
 
