@@ -93,3 +93,11 @@ def test_only_a_data_dir_that_the_cluster_creates_is_private(tmp_path):
     for name, mode in [("new", 0o700), ("shared", 0o755)]:
         pabal.Cluster(data_dir=tmp_path / name).close()
         assert stat.S_IMODE((tmp_path / name).stat().st_mode) == mode
+
+
+def test_log_dirs_keep_offsets_like_a_data_dir(tmp_path):
+    with pabal.Cluster(config={"log.dirs": str(tmp_path)}) as cluster:
+        cluster.create_topic("orders").write(["tea"])
+        cluster.group("billing").reset("orders", to="earliest")
+        cluster.clock.advance(days=8)
+        assert cluster.group("billing").lag == 1

@@ -135,7 +135,8 @@ class LocalBackend(Backend):
         self.timeline: Timeline | None = None  # The latest one.
         left = len(self.roster.indexes(brokers))
         defaults = default_properties(min(brokers, left), like_kafka=like_kafka)
-        defaults |= keeping_properties(is_temporary=data_dir is None, like_kafka=like_kafka)
+        is_temporary = data_dir is None and self.layout.directory is None
+        defaults |= keeping_properties(is_temporary=is_temporary, like_kafka=like_kafka)
         self._limits = Limits(self._directory.path, defaults, properties)
         self.properties = self._limits.properties
         has_dynamic_voters = self._directory.has_dynamic_voters()
