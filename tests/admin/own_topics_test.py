@@ -56,7 +56,7 @@ def shell(cluster, line):
 def test_python_refuses(cluster, call):
     before = contents(cluster)
     for name in [*OWN, next(one for one in before if one.endswith("-changelog"))]:
-        with pytest.raises(PolicyViolationError, match=f"{name}: it holds the state.*force=True"):
+        with pytest.raises(PolicyViolationError, match=f"{name}: this internal topic.*force=True"):
             CALLS[call](cluster, name)
     assert contents(cluster) == before
 

@@ -68,6 +68,7 @@ def disks(tmp_path):
     config = {
         "log.dirs": ",".join(str(tmp_path / name) for name in "abc"),
         "log.segment.delete.delay.ms": 0,
+        "pabal.deleted.topics.retention.ms": 0,
         "log.segment.bytes": 2**20,
         "log.cleaner.backoff.ms": 10,
         "log.retention.check.interval.ms": 10,

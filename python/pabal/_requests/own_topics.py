@@ -42,8 +42,8 @@ def guard(client: Client, action: str, names: Iterable[str], force: bool) -> Non
         if keeper := keeper_of(name) or _program_of(client, name):
             way = "first delete it" if action == "replace" else "do it"
             raise PolicyViolationError(
-                f"cannot {action} {name}: it holds the state of {keeper}; if you are sure, {way} "
-                "with force=True, or with --force in the shell"
+                f"cannot {action} {name}: this internal topic holds the state of {keeper}; if you "
+                f"are sure, {way} with force=True, or with --force in the shell"
             )
 
 
