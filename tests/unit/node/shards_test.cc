@@ -28,6 +28,8 @@ protected:
             {"log.dirs", "/data"},
             {"listeners", "PLAINTEXT://:9092,CONTROLLER://:0"},
             {"controller.listener.names", "CONTROLLER"},
+            // Otherwise a lone broker would sync every topic, not only those that ask for it.
+            {"log.flush.interval.messages", "9223372036854775807"},
             {"pabal.shards.turn.bytes", "1000"},
             {"pabal.shards.balance.interval.ms", std::to_string(balance_interval_ms)},
         });
