@@ -777,7 +777,8 @@ class Consumer(Connected):
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
         The last record of a loop, or the last batch of `poll`, is not committed if an exception has
-        ended its loop or is under way, after Ctrl-C, or if a signal handler or another thread closes the consumer.
+        ended its loop or is under way, after Ctrl-C, or if a signal handler or another thread
+        closes the consumer.
         """
         self._call(closing_steps(self, timeout, ThreadWorker.current(), sys.exc_info()[1]))
 

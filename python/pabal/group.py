@@ -5,7 +5,6 @@ from __future__ import annotations
 import html
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
-from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
@@ -435,12 +434,7 @@ class Group(GroupHandle):
         _blocks.set((*_blocks.get(), (self, {})))
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, kind: object, error: object, traceback: object) -> None:
         blocks = list(_blocks.get())
         _, offsets = blocks.pop(max(at for at, (group, _) in enumerate(blocks) if group is self))
         _blocks.set(tuple(blocks))
