@@ -223,7 +223,7 @@ def _print_share_partitions(partitions: Sequence[SharePartition]) -> None:
 
 
 def _reset(options: Namespace) -> int:
-    offsets: dict[tuple[str, int], int] = {}
+    offsets: dict[TopicPartition, int] = {}
     try:
         to = parse_place(options.to)
         topics = [topic_partitions(word) for word in options.topics]
