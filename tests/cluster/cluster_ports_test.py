@@ -144,7 +144,8 @@ def test_a_broker_without_listeners_takes_free_ports(
     tmp_path: Path, is_secured: bool, names: list[str]
 ) -> None:
     run = mock.Mock()
-    broker = pabal.Broker(0, tmp_path, {}, run, print, is_controller=True, is_secured=is_secured)
+    parts = {"is_controller": True, "is_secured": is_secured, "disk_faults": mock.Mock()}
+    broker = pabal.Broker(0, tmp_path, {}, run, print, **parts)
     broker.start()
     broker._listeners.release()
     listeners = dict(one.split("://") for one in run.call_args.args[0]["listeners"].split(","))

@@ -66,7 +66,7 @@ def test_a_path_that_is_not_utf8_is_refused(tmp_path):
 def test_a_list_of_log_directories_refuses_a_comma_in_one(lecture):
     with pytest.raises(ValueError, match=r"log.dirs cannot list .*lecture 3, kafka"):
         pabal.Cluster(config={"log.dirs": [str(lecture)]})
-    pabal.Cluster(config={"log.dirs": ["../a,../b"]}).close()
+    pabal.Cluster(config={"log.dirs": ["../a", "../b"]}).close()
 
 
 def test_the_tools_do_not_split_the_metadata_directory(lecture):

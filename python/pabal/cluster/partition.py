@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows
-    from pabal.tables.options import Filter
+    from pabal.tables.options import Filter, HeadOptions
 
 __all__ = ["Partition"]
 
@@ -22,8 +22,8 @@ __all__ = ["Partition"]
 class _Topic(Protocol):
     def _rows(self, options: ReadOptions) -> Iterator[Row]: ...
     def read(self, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
-    def head(self, limit: int, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
-    def tail(self, limit: int, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
+    def head(self, limit: int, where: Filter, **options: Unpack[HeadOptions]) -> Rows: ...
+    def tail(self, limit: int, where: Filter, **options: Unpack[HeadOptions]) -> Rows: ...
     def count(self, where: Filter, **options: Unpack[ReadOptions]) -> int: ...
     def to_polars(self, where: Filter, **options: Unpack[FrameOptions]) -> polars.DataFrame: ...
     def to_pandas(self, where: Filter, **options: Unpack[FrameOptions]) -> Any: ...
@@ -49,14 +49,14 @@ class Partition(PartitionState):
     _topic: _Topic
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.read`. With ``group=``, it commits that group's offsets."""
+        """Like `pabal.Topic.read`."""
         return self._topic.read(where, **self._own(options))
 
-    def head(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.head`. With ``group=``, it commits that group's offsets."""
+    def head(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
+        """Like `pabal.Topic.head`."""
         return self._topic.head(limit, where, **self._own(options))
 
-    def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
+    def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
         """Like `pabal.Topic.tail`. It takes no ``group=``, and commits nothing."""
         return self._topic.tail(limit, where, **self._own(options))
 
@@ -65,15 +65,15 @@ class Partition(PartitionState):
         return self._topic.count(where, **self._own(options))
 
     def to_polars(self, where: Filter = None, **options: Unpack[FrameOptions]) -> polars.DataFrame:
-        """Like `pabal.Topic.to_polars`. With ``group=``, it commits that group's offsets."""
+        """Like `pabal.Topic.to_polars`."""
         return self._topic.to_polars(where, **self._own(options))
 
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_pandas`. With ``group=``, it commits that group's offsets."""
+        """Like `pabal.Topic.to_pandas`."""
         return self._topic.to_pandas(where, **self._own(options))
 
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_arrow`. With ``group=``, it commits that group's offsets."""
+        """Like `pabal.Topic.to_arrow`."""
         return self._topic.to_arrow(where, **self._own(options))
 
     def _own(self, options: ReadOptions) -> dict[str, Any]:

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
     from pabal.tables.key_format import KeyFormat, KeySampler
-    from pabal.tables.options import Filter
+    from pabal.tables.options import Filter, HeadOptions
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
 
@@ -417,7 +417,7 @@ class Topic(TopicHandle):
         scan.commit()
         return rows
 
-    def head(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
+    def head(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
         """The first ``limit`` records of `read`.
 
         With ``group=``, call it in that group's ``with`` block, whose end **commits** the rows.
@@ -429,10 +429,9 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").head(2).values
         ['tea', 'coffee']
         """
-        options["limit"] = whole(limit, "limit")
-        return self.read(where, **options)
+        return self.read(where, limit=whole(limit, "limit"), **options)
 
-    def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
+    def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
         """The last ``limit`` records, the newest at the end. It reads the partitions backwards.
 
         Records with the same timestamp, such as those of one `write`, are sorted by partition.
@@ -447,8 +446,8 @@ class Topic(TopicHandle):
         """
         from pabal.tables import Rows
 
-        options["limit"] = whole(limit, "limit")
-        return Rows(self._scan(where, options).listed_rows(backwards=True))[::-1]
+        scan = self._scan(where, {**options, "limit": whole(limit, "limit")})
+        return Rows(scan.listed_rows(backwards=True))[::-1]
 
     def count(self, where: Filter = None, **options: Unpack[ReadOptions]) -> int:
         """The number of records that `read` would return; ``len(topic)`` counts all.

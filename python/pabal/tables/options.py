@@ -24,6 +24,7 @@ __all__ = [
     "ColumnOptions",
     "FileOptions",
     "FrameOptions",
+    "HeadOptions",
     "ReadOptions",
     "WaitOptions",
     "check_options",
@@ -34,7 +35,27 @@ Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
 Filter: TypeAlias = "Condition | polars.Expr"
 
 
-class ReadOptions(TypedDict, total=False):
+class HeadOptions(TypedDict, total=False):
+    """`ReadOptions` without ``limit``, which ``head`` and ``tail`` take first."""
+
+    partition: int | None
+    partitions: Iterable[int] | None
+    since: Position | Mapping[int, int] | None
+    until: Position | Mapping[int, int] | None
+    positions: MutableMapping[int, int] | None
+    group: GroupName | None
+    key: object
+    latest: bool
+    unwrap: bool
+    isolation_level: Literal["read_committed", "read_uncommitted"]
+    registry: str | RegistryClient | None
+    key_deserializer: Deserializer | Format | None
+    value_deserializer: Deserializer | Format | None
+    on_error: Literal["raise", "skip"]
+    timeout: Duration
+
+
+class ReadOptions(HeadOptions, total=False):
     """Which records `pabal.Topic` reads, and how it decodes them.
 
     Attributes
@@ -82,22 +103,7 @@ class ReadOptions(TypedDict, total=False):
     ['coffee']
     """
 
-    partition: int | None
-    partitions: Iterable[int] | None
-    since: Position | Mapping[int, int] | None
-    until: Position | Mapping[int, int] | None
-    positions: MutableMapping[int, int] | None
-    group: GroupName | None
-    key: object
-    latest: bool
-    unwrap: bool
     limit: int | None
-    isolation_level: Literal["read_committed", "read_uncommitted"]
-    registry: str | RegistryClient | None
-    key_deserializer: Deserializer | Format | None
-    value_deserializer: Deserializer | Format | None
-    on_error: Literal["raise", "skip"]
-    timeout: Duration
 
 
 class FrameOptions(ReadOptions, total=False):
