@@ -155,7 +155,7 @@ class RegistryClient:
         schema_type: SchemaType = "AVRO",
         references: References | None = None,
     ) -> bool:
-        """Return whether the subject's rule of compatibility allows a schema as its next version."""
+        """Return whether the subject would accept a schema as its next version."""
         path = f"/compatibility{_path(subject)}/versions"
         try:
             answer = self.request("POST", path, _body(schema, schema_type, references))

@@ -58,7 +58,7 @@ def test_pages_of_matches_go_back_to_the_oldest(viewer, send):
     first = ended(viewer, address(*RECORDS, where="n % 4 == 0"))
     assert values(first) == [f'{{"n":{number}}}' for number in range(236, 36, -4)]
     assert rows_of(first, "records")[0][1:] == ["0", "118", "null", "236", '{"n":236}']
-    assert "More to read 50 matches in" in text_of(first)
+    assert "Incomplete 50 matches in" in text_of(first)
     assert "Skipped 1 record without valid JSON" in text_of(first)
     assert "cluster.topic('orders').search('n % 4 == 0', limit=50)" in text_of(first)
     last = follow(viewer, first, "Older")

@@ -50,7 +50,7 @@ def conf(request: pytest.FixtureRequest) -> dict[str, Any]:
 def order_type() -> Any:
     order = ProtobufSchema(ORDER_PROTO, {"shop/item.proto": ITEM_PROTO}).canonical
     imports = {"shop/item.proto": ProtobufSchema(ITEM_PROTO, {}).canonical}
-    pool = schemas._protobuf_file(order, imports).pool
+    pool = schemas.protobuf_file(order, imports).pool
     return GetMessageClass(pool.FindMessageTypeByName("Shop.Order"))
 
 

@@ -63,7 +63,7 @@ def test_a_failure_shows_what_was_there(pabal_topic: Topic) -> None:
     with pytest.raises(TimeoutError, match=r"(?s)did not get 3 records .* it has 2.*tea.*mate"):
         pabal_topic.wait_for(3, timeout=0)
     with pytest.raises(TimeoutError, match=r"(?s)2 records did not match.*tea.*mean 'drink'"):
-        pabal_topic.wait_for(where="drnk == 'tea'", timeout=0)
+        pabal_topic.wait_for(where="soft_drink == 'tea'", timeout=0)
     with pytest.raises(AssertionError, match=r"(?s)should have 0 matching records.*mate"):
         pabal_topic.assert_count(0, key="bob", timeout=HOUR)
     with pytest.warns(RuntimeWarning, match="has the field 'failure'"):
@@ -244,16 +244,27 @@ def test_output_after_the_commit_is_reported(
     ("value", "where"),
     [
         ({"status": "failed"}, "status == failed"),
-        ({"payload": {"status": "failed"}}, "status == 'failed'"),
         (b"\0\0\0\0\1\x0cfailed", "status == 'failed'"),
         ({"status": "failed"}, "status is not None and status == failed"),
+        ({"amount": "many"}, "amount > 100"),
+    ],
+)
+def test_a_filter_that_cannot_work_fails(pabal_topic: Topic, value: object, where: str) -> None:
+    pabal_topic.write([value])
+    with pytest.raises(ValueError, match="filter"):
+        pabal_topic.assert_count(0, where)
+
+
+@pytest.mark.parametrize(
+    ("value", "where"),
+    [
+        ({"payload": {"status": "failed"}}, "status == 'failed'"),
         ({"order": {"id": 1}}, "order.total < 0 or refund > 0"),
         ({"total": 3}, "error == 'declined'"),
-        ({"amount": "many"}, "amount > 100"),
     ],
 )
 def test_a_blind_filter_is_a_warning(pabal_topic: Topic, value: object, where: str) -> None:
     pabal_topic.assert_count(0, where)
     pabal_topic.write([value])
-    with pytest.warns(RuntimeWarning, match="has the field|Skipped 1 record"):
+    with pytest.warns(RuntimeWarning, match="has the field"):
         pabal_topic.assert_count(0, where)

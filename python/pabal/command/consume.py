@@ -106,7 +106,8 @@ def _limits(options: Namespace) -> tuple[range, int]:
 def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
     line_of = _formatter(options)
     # `pabal produce` restores the bytes of such a dump, so the environment must not change it.
-    registry = options.registry if options.json or options.format == "json" else registry_of(options)
+    is_dump = options.json or options.format == "json"
+    registry = options.registry if is_dump else registry_of(options)
     if registry or options.key_deserializer or options.value_deserializer:
         decoders = {name: Decoder(registry, name) for name in options.topics if registry}
         line_of = partial(_deserialized_line, line_of, options, decoders)
@@ -150,7 +151,10 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
 
 
 def _deserialized_line(
-    line_of: Callable[[Any], bytes], options: Namespace, decoders: dict[str, Decoder], record: Record
+    line_of: Callable[[Any], bytes],
+    options: Namespace,
+    decoders: dict[str, Decoder],
+    record: Record,
 ) -> bytes:
     shown = SimpleNamespace(**{name: getattr(record, name) for name in _FIELDS})
     decoder = decoders.get(record.topic)
