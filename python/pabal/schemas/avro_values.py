@@ -7,8 +7,7 @@ and NaN as true. It also does not know how data frames mark missing values.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Mapping
-from datetime import date, datetime, time
+from collections.abc import Collection, Mapping
 from decimal import Decimal
 from numbers import Real
 from typing import Any
@@ -18,11 +17,6 @@ from pabal._base.frame_values import is_missing, python_value
 __all__ = ["fitted"]
 
 _NUMBERS = (int, float, Real, Decimal)
-_TIMES: dict[str, Callable[[str], object]] = {
-    "date": date.fromisoformat,
-    "time": time.fromisoformat,
-    "timestamp": datetime.fromisoformat,
-}
 _BITS = {"int": 32, "long": 64}
 _FLOAT32_OVERFLOW = 2.0**128 - 2.0**103  # The least number that is rounded to infinity.
 
@@ -68,30 +62,13 @@ def fitted(value: Any, schema: Any, named: Mapping[str, Any], path: str = "$") -
         }
     if isinstance(schema, str) and schema in named:
         return fitted(value, named[schema], named, path)
-    if (logical := definition.get("logicalType")) and isinstance(value, str | float | int):
-        try:
-            value = _of_logical_type(value, logical)
-        except (ValueError, ArithmeticError):
-            raise ValueError(f"{path}: {value!r} does not fit the Avro type {logical}") from None
     if not _is_exact(value, kind):
         raise ValueError(f"{path}: {value!r} does not fit the Avro type {kind}")
     return value
 
 
-def _of_logical_type(value: str | float, logical: str) -> object:
-    """Return the decimal or the time for its spelling in JSON or CSV."""
-    if logical == "decimal":
-        return Decimal(str(value))
-    kind = logical.removeprefix("local-").partition("-")[0]
-    if isinstance(value, str) and kind in _TIMES:
-        return _TIMES[kind](value.replace("Z", "+00:00"))
-    return value
-
-
 def _fitted_to_union(value: Any, branches: list[Any], named: Mapping[str, Any], path: str) -> Any:
-    if type(value) in (type(None), tuple):  # With a tuple, the caller names the branch.
-        return value
-    if type(value) is str and "string" in branches:
+    if type(value) in (str, type(None), tuple):  # With a tuple, the caller names the branch.
         return value
     value = python_value(value)
     kinds = [branch if isinstance(branch, str) else branch["type"] for branch in branches]

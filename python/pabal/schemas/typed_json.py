@@ -1,29 +1,33 @@
-"""Encodes JSON that a person has typed by a registered schema, in Confluent's wire format."""
+"""Encodes JSON and plain data by a registered schema, in Confluent's wire format."""
 
 from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from datetime import date, time
 from decimal import Decimal
 from typing import Any
+from uuid import UUID
 
 from pabal._base.libraries import library
+from pabal._base.object_contents import as_data
 from pabal._base.positions import parse_time
 from pabal.registry_client import RegistryClient
 from pabal.schemas import (
     AvroSerializer,
-    _message_at,
+    ProtobufSerializer,
     _parsed_avro,
     _validate,
     _validator,
     protobuf_file,
 )
+from pabal.schemas.avro_bytes import is_bytes
 from pabal.schemas.schema_ids import _ID, _id_bytes
+from pabal.serializers import json_serializer
 
-__all__ = ["encode_json"]
+__all__ = ["SchemaWriter"]
 
 # By the first word of a logical type of Avro.
 _PARSERS: dict[str, Callable[[str], object]] = {
@@ -35,19 +39,46 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 }
 
 
-def encode_json(text: str, schema_id: int, registry: RegistryClient) -> bytes:
-    """Return the bytes of a key or value, or raise a `ValueError` with what does not fit.
+class SchemaWriter:
+    """Writes keys or values by the schema with an id. What does not fit raises a `ValueError`.
 
-    Values are spelled as a search decodes them: times in ISO 8601, bytes in base64, and a union
-    without the name of its branch. Of a Protobuf file, the first message is written.
+    JSON is spelled as a search decodes it: times in ISO 8601, bytes in base64, and a union without
+    the name of its branch. Of a Protobuf file, the first message that no other contains is written.
     """
-    schema = registry.schema(schema_id)
-    if is_protobuf := schema.schema_type == "PROTOBUF":
-        schema = registry.schema(schema_id, serialized=True)
-    imports = registry.imports(schema.references, serialized=is_protobuf)
-    encode = {"AVRO": _avro, "JSON": _json, "PROTOBUF": _protobuf}[schema.schema_type]
+
+    def __init__(self, registry: RegistryClient, schema_id: int) -> None:
+        schema = registry.schema(schema_id)
+        if is_protobuf := schema.schema_type == "PROTOBUF":
+            schema = registry.schema(schema_id, serialized=True)
+        imports = registry.imports(schema.references, serialized=is_protobuf)
+        form = {"AVRO": _Avro, "JSON": _Json, "PROTOBUF": _Protobuf}[schema.schema_type]
+        self.takes_bytes = form is _Avro and is_bytes(json.loads(schema.text))
+        self.takes_text = form is _Avro and json.loads(schema.text) == "string"
+        with _as_value_error():
+            self._format: _Avro | _Json | _Protobuf = form(schema.text, imports, schema_id)
+
+    def of_json(self, text: str) -> bytes:
+        """Return the bytes for a text in JSON."""
+        with _as_value_error():
+            return self._format.of_json(text) or b""
+
+    def of_data(self, data: object) -> bytes:
+        """Return the bytes for Python's values. A plain one stands for a record of one field."""
+        names = self._format.field_names
+        if len(names) == 1 and isinstance(data, str | int | float | date | Decimal | UUID):
+            data = {names[0]: data}
+        with suppress(ValueError), _as_value_error():
+            if encoded := self._format.of_data(data):
+                return encoded
+        with _as_value_error():
+            text = json_serializer(as_data(data)) or b"null"
+        return self.of_json(text.decode())
+
+
+@contextmanager
+def _as_value_error() -> Iterator[None]:
     try:
-        return _ID + _id_bytes(schema_id) + encode(text, schema.text, imports)
+        yield
     except ImportError:
         raise
     except json.JSONDecodeError as error:
@@ -56,25 +87,55 @@ def encode_json(text: str, schema_id: int, registry: RegistryClient) -> bytes:
         raise ValueError(str(error) or type(error).__name__) from error
 
 
-def _json(text: str, schema: str, imports: Mapping[str, str]) -> bytes:
-    _validate(_validator(schema, imports), json.loads(text))
-    return text.encode()  # Writing it anew would change its numbers.
+class _Json:
+    def __init__(self, schema: str, imports: Mapping[str, str], schema_id: int) -> None:
+        self.field_names: list[str] = []
+        self._validator = _validator(schema, imports)
+        self._prefix = _ID + _id_bytes(schema_id)
+
+    def of_data(self, _data: object) -> bytes | None:
+        return None
+
+    def of_json(self, text: str) -> bytes | None:
+        _validate(self._validator, json.loads(text))
+        return self._prefix + text.encode()  # Writing it anew would change its numbers.
 
 
-def _protobuf(text: str, schema: str, imports: Mapping[str, str]) -> bytes:
-    file = protobuf_file(schema, imports)
-    factory = library("google.protobuf.message_factory", "protobuf")
-    message = factory.GetMessageClass(_message_at(file, [0]))()
-    library("google.protobuf.json_format", "protobuf").Parse(
-        text, message, descriptor_pool=file.pool
-    )
-    return b"\0" + bytes(message.SerializeToString())  # The zero names the first message.
+class _Protobuf:
+    def __init__(self, schema: str, imports: Mapping[str, str], schema_id: int) -> None:
+        messages = list(protobuf_file(schema, imports).message_types_by_name.values())
+        inner = {f.message_type for one in messages for f in one.fields if f.message_type != one}
+        self._descriptor = next((one for one in messages if one not in inner), messages[0])
+        self.field_names = list(self._descriptor.fields_by_name)
+        factory = library("google.protobuf.message_factory", "protobuf")
+        self._kind = factory.GetMessageClass(self._descriptor)
+        self._serializer = ProtobufSerializer(self._kind, schema_id)
+
+    def of_data(self, data: Any) -> bytes | None:
+        if hasattr(data, "DESCRIPTOR") and data.DESCRIPTOR.full_name == self._descriptor.full_name:
+            return self._serializer(self._kind.FromString(data.SerializeToString()))
+        return None
+
+    def of_json(self, text: str) -> bytes | None:
+        parse = library("google.protobuf.json_format", "protobuf").Parse
+        pool = self._descriptor.file.pool
+        return self._serializer(parse(text, self._kind(), descriptor_pool=pool))
 
 
-def _avro(text: str, schema: str, imports: Mapping[str, str]) -> bytes:
-    serializer = AvroSerializer(_parsed_avro(schema, imports))
-    document = json.loads(text, parse_float=Decimal)
-    return serializer._encode(_avro_value(document, serializer._schema, serializer._named, "$"))
+class _Avro:
+    def __init__(self, schema: str, imports: Mapping[str, str], schema_id: int) -> None:
+        parsed = _parsed_avro(schema, imports)
+        fields = parsed.get("fields", ()) if isinstance(parsed, dict) else ()
+        self.field_names = [field["name"] for field in fields]
+        self._serializer = AvroSerializer(parsed, schema_id)
+
+    def of_data(self, data: object) -> bytes | None:
+        return self._serializer(data)
+
+    def of_json(self, text: str) -> bytes | None:
+        serializer, document = self._serializer, json.loads(text, parse_float=Decimal)
+        value = _avro_value(document, serializer._schema, serializer._named, "$")
+        return serializer._prefix + serializer._encode(value)
 
 
 def _avro_value(value: Any, schema: Any, named: Mapping[str, Any], path: str) -> Any:

@@ -13,7 +13,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._core import RecordList, RowIterator
 from pabal.records import Record
-from pabal.registry_client import RegistryError, client_of, latest_schema, urls_of
+from pabal.registry_client import RegistryClient, RegistryError, client_of, latest_schema, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.inference import type_of
 from pabal.rows.json_values import ExactNumber, from_json
@@ -21,6 +21,7 @@ from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
 from pabal.rows.registry_formats import PARTS, SCHEMA_IDS, Decoder, Encoded, Part, framed
 from pabal.rows.unwrapping import Unwrapper
+from pabal.schemas.schema_ids import registry_of
 from pabal.search.filtering import Sieve
 from pabal.search.key_choice import KeySieve
 from pabal.search.terms import Term
@@ -101,6 +102,10 @@ class RowDecoder:
     def has_deserializer(self, part: Part) -> bool:
         """Return whether the caller has chosen a deserializer for the key or the value."""
         return self._chosen[part] is not None
+
+    def registry_of(self, part: Part) -> str | RegistryClient | None:
+        """Return the registry whose ids the keys or the values have, if one is known."""
+        return registry_of(self._chosen[part]) or self.registry
 
     @cached_property
     def value_format(self) -> str | None:
@@ -263,6 +268,9 @@ class _Pickled(NamedTuple):
 
     def shows_all(self, _record: Encoded, part: Part) -> bool:
         return part not in self.partial
+
+    def registry_of(self, _part: Part) -> str | None:
+        return self.registry
 
     def has_deserializer(self, _part: Part) -> bool:
         return True

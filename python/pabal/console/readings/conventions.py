@@ -17,7 +17,7 @@ from pabal.descriptions import TopicDescription
 from pabal.errors import KafkaError
 from pabal.health.finding import named
 from pabal.registry_client import RegistryError
-from pabal.schemas.typed_json import encode_json
+from pabal.schemas.typed_json import SchemaWriter
 from pabal.search.decoding import Part, decoder_for
 from pabal.search.topic_search import newest
 
@@ -43,7 +43,7 @@ def encoded(source: Source, topic: str, part: Part, draft: Draft) -> bytes | Non
         raise ValueError("to send with a schema, start the console with a registry")
     schema_id = int(given_id or source.registry.version(f"{topic}-{part}").id or 0)
     try:
-        return encode_json(draft.text.replace("\r\n", "\n"), schema_id, source.registry)
+        return SchemaWriter(source.registry, schema_id).of_json(draft.text.replace("\r\n", "\n"))
     except ValueError as error:
         raise ValueError(f"the {part} does not fit schema {schema_id}: {error}") from None
 
