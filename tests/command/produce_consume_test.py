@@ -172,8 +172,16 @@ def test_a_bad_row_of_csv_stops_all(run: Run, pabal_topic: pabal.Topic) -> None:
 
 
 def test_rows_of_csv_become_objects(run: Run, pabal_topic: pabal.Topic) -> None:
-    run(f"produce {pabal_topic.name} -f csv --decimal , --totals skip", b"zip;sum\r00501;1,50\rSum;2")
+    line = f"produce {pabal_topic.name} -f csv --decimal , --totals skip"
+    run(line, b"zip;sum\r00501;1,50\rSum;2")
     assert run(f"consume {pabal_topic.name}") == '{"zip":"00501","sum":1.50}\n'
+
+
+def test_a_dump_is_not_sent_as_values(run: Run, pabal_topic: pabal.Topic) -> None:
+    pabal_topic.write({"cups": 2}, keys=["ann"])
+    dump = run(f"consume {pabal_topic.name} --json").encode()
+    assert "--format json" in run(f"produce {pabal_topic.name}", dump, status=1)
+    assert run(f"produce {pabal_topic.name} --value-serializer json", dump) == "1 record\n"
 
 
 def test_a_key_of_csv_keeps_its_bytes(run: Run, pabal_topic: pabal.Topic) -> None:

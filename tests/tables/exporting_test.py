@@ -50,7 +50,7 @@ def test_a_failure_leaves_the_old_file(topic: pabal.Topic, tmp_path: Path) -> No
     assert pl.read_csv(path)["sizes"].to_list() == ["[1]", "many"]
 
 
-def test_writing_an_export_back_names_its_added_columns(
+def test_writing_an_export_back_is_refused(
     topic: pabal.Topic, wide: pabal.Topic, tmp_path: Path
 ) -> None:
     topic.write([{"guest": "ann"}, {"guest": "bob"}], key="guest")
@@ -58,7 +58,9 @@ def test_writing_an_export_back_names_its_added_columns(
     topic.to_parquet(tmp_path / "a.parquet")
     frame = topic.to_polars()
     for rows in (frame, frame.to_dicts(), tmp_path / "a.csv", tmp_path / "a.parquet"):
-        with pytest.warns(RuntimeWarning, match="key are written as fields") as caught:
+        with pytest.raises(ValueError, match=r"look like a topic's records.*metadata=False"):
             wide.write(rows)
-        assert len(caught) == 1
-    assert topic.write(wide.read()) == 8  # Records keep their keys, so they cause no warning.
+        wide.write(rows, value_serializer="json")
+    assert topic.write(wide.read()) == 8  # Records keep their keys, so they are not refused.
+    with pytest.raises(ValueError, match="look like a topic's records"):
+        wide.write(topic.to_arrow(since=2))  # Its own columns have underscores.

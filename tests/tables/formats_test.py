@@ -137,17 +137,18 @@ def test_a_changed_row_is_written_as_it_is_now(sales: Topic, wide: Topic) -> Non
     rows[0].value["cups"] = 9
     assert rows.to_polars()["cups"].to_list() == [9]
     assert pickle.loads(pickle.dumps(rows)) == rows
-    with pytest.warns(RuntimeWarning, match="changed values lose their schema"):
-        wide.write(rows)
+    wide.write(rows)
     assert wide.read().values == [{"cups": 9, "heat": 0.5}]
+    assert stored(wide)[0][1][:5] == stored(sales)[0][1][:5]
+    rows[0].value["milk"] = True
+    with pytest.raises(ValueError, match=r"no field 'milk'.*value_serializer="):
+        wide.write(rows)
 
 
-def test_an_equal_value_of_another_type_is_a_change(sales: Topic, wide: Topic) -> None:
+def test_an_equal_value_of_another_type_is_a_change(sales: Topic) -> None:
     rows = pickle.loads(pickle.dumps(sales.tail(1)))
     rows[0].value["cups"] = 2.0
-    with pytest.warns(RuntimeWarning, match="changed values lose their schema"):
-        wide.write(rows)
-    assert wide.to_arrow()["cups"].type == pa.float64()
+    assert rows.to_arrow()["cups"].type == pa.float64()
 
 
 @pytest.mark.parametrize("new", [1000, 0.1 + 0.2, "next week", [True], Decimal("1.234")], ids=str)
@@ -212,8 +213,8 @@ def test_latest_compares_keys_across_their_schemas(topic: Topic, avro: Avro) -> 
     assert topic.read(latest=True).values == ["long"]
 
 
-def test_a_copy_without_the_registry_warns(cluster: Cluster, sales: Topic, wide: Topic) -> None:
-    with pytest.warns(RuntimeWarning, match="schemas of another registry"):
+def test_a_copy_needs_a_registry(cluster: Cluster, sales: Topic, wide: Topic) -> None:
+    with pytest.raises(ValueError, match="no schema registry is known"):
         Cluster.connect(cluster.bootstrap_servers).topic(wide.name).write(sales.head())
 
 
@@ -223,12 +224,3 @@ def test_a_client_and_its_url_are_one_registry(cluster: Cluster, sales: Topic, w
     pickled = pickle.dumps(sales.read(registry=client))
     assert b"secret" not in pickled
     assert wide.write(pickle.loads(pickled)) == 2
-
-
-def test_json_in_a_topic_with_a_schema_warns(sales: Topic) -> None:
-    sales.write(sales.head(1))
-    sales.write({"cups": 3}, value_serializer="json")
-    with pytest.warns(RuntimeWarning, match="value_serializer=AvroSerializer"):
-        sales.write({"cups": 3})
-    with pytest.warns(RuntimeWarning, match="key_serializer=AvroSerializer"):
-        sales.write([None], keys=[1])

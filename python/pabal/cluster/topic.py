@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from pabal.tables.options import Filter, HeadOptions
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
+    from pabal.tables.topic_schemas import TopicSchemas
 
 __all__ = ["PartitionState", "Topic"]
 
@@ -253,7 +254,8 @@ class Topic(TopicHandle):
         from pabal.tables.chunks import Recipe
 
         described = _requests.topics.describe(self._admin().within(30.0), self._name)
-        recipe = Recipe(self._name, key_serializer=key_serializer)
+        schemas = self._schemas(key=key_serializer)
+        recipe = Recipe(self._name, key_serializer=key_serializer, schemas=schemas)
         recipe.follow(shown := self._key_format(described))
         if type(key) is tuple and key_serializer is None and shown.spelling is None:
             raise ValueError(
@@ -264,6 +266,12 @@ class Topic(TopicHandle):
         return partition_for(
             data, count, partitioner=partitioner or shown.partitioner, topic=self._name
         )
+
+    def _schemas(self, **serializers: object) -> TopicSchemas:
+        from pabal.tables.topic_schemas import TopicSchemas
+
+        chosen = [part for part in serializers if serializers[part] is not None]
+        return TopicSchemas(self._name, self._site.registry, chosen, self._login({}))
 
     def _key_format(self, described: TopicDescription) -> KeyFormat:
         from pabal.tables.key_format import KeySampler
@@ -310,7 +318,8 @@ class Topic(TopicHandle):
         headers : mapping or pairs, optional
             The headers of every record.
         key_serializer, value_serializer : str or callable, optional
-            Serializers for formats other than text and JSON, e.g. a `pabal.schemas.AvroSerializer`.
+            Serializers such as a `pabal.schemas.AvroSerializer`. By default, the topic's schema in
+            the registry is used if it has one, and otherwise text and JSON.
         **options
             `pabal.tables.FileOptions`, and the settings of `pabal.Producer`, e.g. ``partitioner``.
 
@@ -346,15 +355,15 @@ class Topic(TopicHandle):
         if key is None and keys is None:
             keys = writing.labels_of(data)
         time_field = None if isinstance(time, date) else time
-        registry = self._site.registry
-        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
+        schemas = self._schemas(key=key_serializer, value=value_serializer)
+        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, schemas)
         key_format = cache(partial(self._key_format, described))
-        if (key is not None or keys is not None) and key_serializer is None:
+        if (key is not None or keys is not None) and recipe.key_serializer is None:
             recipe.follow(key_format())
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         settings = writing.lingering(self._login(options), data)
         if is_copy := isinstance(data, Topic):
-            scan = data._scan(None, {})
+            scan, recipe.source_registry = data._scan(None, {}), data._site.registry
             needs_rows = key or time_field or key_serializer or value_serializer
             data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
@@ -365,7 +374,6 @@ class Topic(TopicHandle):
             chunks = writing.naming_key(chunks, recipe)
         if isinstance(time, date):
             chunks = writing.with_time(chunks, time)
-        chunks = write_checks.watching_formats(chunks, recipe)
         has_keys = key is not None or keys is not None or is_copy
         if partition is None and "partitioner" not in options:
             settings, chunks = writing.following_hash(

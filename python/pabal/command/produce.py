@@ -9,7 +9,7 @@ from argparse import Action, ArgumentError, Namespace
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from io import BufferedReader
-from itertools import groupby
+from itertools import groupby, islice
 from typing import TYPE_CHECKING, Any, cast
 
 from pabal import _requests
@@ -18,12 +18,17 @@ from pabal._base.plurals import counted
 from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 from pabal._requests import Client
 from pabal.command.clients import add_producer_options, open_producer
-from pabal.command.connection import connected, security_settings, servers_of
+from pabal.command.connection import connected, security_settings, servers_of, user_errors
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
 from pabal.command.records import record_of
 from pabal.command.terminal import Progress, print_json
-from pabal.command.text_serializers import add_serializer_options, serializers_of
+from pabal.command.text_serializers import (
+    add_registry_option,
+    add_serializer_options,
+    registry_of,
+    serializers_of,
+)
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.producer import Producer, core_of
 from pabal.rows import changes
@@ -31,6 +36,8 @@ from pabal.rows.csv_cells import Cells
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, Writer, written
 from pabal.rows.json_values import from_json
+from pabal.rows.registry_formats import PARTS
+from pabal.serializers import Serializer
 
 if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
     from pabal.tables.chunks import Recipe
@@ -136,6 +143,7 @@ def add_options(parser: CommandParser) -> None:
         help="json: also send timestamps that the topic's retention has passed, or that look like "
         "another unit than milliseconds",
     )
+    add_registry_option(parser, "to write JSON by the topic's schema")
     add_serializer_options(parser, "serializer")
     add_producer_options(parser)
 
@@ -170,7 +178,7 @@ def _produce(options: Namespace) -> int:
             shutil.copyfileobj(file, copy)
             copy.seek(0)
             file = cast(BufferedReader, copy)
-        serializers = serializers_of(options)
+        serializers = serializers_of(options) | _registered_serializers(options)
         shown = _key_format(options)
         hash_name = shown.partitioner if shown else "sticky"
         opened = open_producer(options, "pabal-produce", partitioner=hash_name, **serializers)
@@ -184,6 +192,49 @@ def _produce(options: Namespace) -> int:
         return print_json({"topic": options.topic, "records": count})
     print(counted(count, "record"))
     return 0
+
+
+def _registered_serializers(options: Namespace) -> dict[str, Serializer]:
+    """The serializers for the topic's schemas, where the user has chosen none."""
+    from pabal.search.schema_use import names_a_schema
+
+    chosen = [part for part in PARTS if getattr(options, f"{part}_serializer")]
+    login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
+    with user_errors():
+        if registry := registry_of(options):
+            from pabal.tables.topic_schemas import TopicSchemas
+
+            schemas = TopicSchemas(options.topic, registry, chosen, login)
+            return {f"{p}_serializer": one for p in PARTS if (one := schemas.serializer(p))}
+        is_text = options.format != "json" and "value" not in chosen
+        if is_text and names_a_schema(options.topic, login):
+            raise PabalError(
+                f"the records of {options.topic} have a schema: pass --registry URL to use it, or "
+                "--value-serializer bytes to send the input as it is"
+            )
+    return {}
+
+
+def _refuse_export(options: Namespace, names: Collection[str]) -> None:
+    from pabal.tables.exports import refuse_export
+
+    if not options.value_serializer:
+        has_key, setting = options.key is not None, "--value-serializer json"
+        refuse_export(options.topic, names, has_key=has_key, setting=setting)
+
+
+def _without_dumps(values: Iterable[bytes], options: Namespace) -> Iterator[bytes]:
+    """The lines, unless the first is a whole record as ``consume --json`` prints it."""
+    values = iter(values)
+    for first in islice(values, 1):
+        if first.startswith(b"{") and b'offset"' in first:
+            try:
+                names = from_json(first)
+            except ValueError:
+                names = ()
+            _refuse_export(options, names)
+        yield first
+    yield from values
 
 
 def _key_format(options: Namespace) -> KeyFormat | None:
@@ -253,6 +304,8 @@ def _records(
     values: Iterable[bytes] = map(reader.value, reader.lines())
     if options.format == "json" or options.key is not None:
         values = filter(bytes.strip, values)
+    if options.format == "lines":
+        values = _without_dumps(values, options)
     if options.key is not None:
         records = _keyed_json(values, options, shown)
     else:
@@ -296,6 +349,8 @@ def _csv_records(
     for note in table.notes():
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
+    with user_errors():
+        _refuse_export(options, types)
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
     recipe = None if options.key is None else _keyed(options, types, shown)
     for batch in _batches(table, reader) if form.types else ():  # Only these can refuse a cell.

@@ -18,20 +18,21 @@ from pabal._base.object_contents import as_data, content_of
 from pabal._base.positions import parse_time
 from pabal._core import RowRecords
 from pabal.records import Record
-from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.layout import TYPES
-from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
+from pabal.rows.registry_formats import Part
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.tables.copied_headers import copied_headers
-from pabal.tables.decoding import Original
+from pabal.tables.copied_parts import kept_parts
 from pabal.tables.encoding import encoded, types_header
+from pabal.tables.exports import refuse_export
 from pabal.tables.key_format import KeyFormat
 from pabal.tables.key_spelling import Spelling
-from pabal.tables.row import METADATA, Row
+from pabal.tables.row import Row
+from pabal.tables.topic_schemas import Registry, TopicSchemas
 
 CHUNK_ROWS = 16_384
-_TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` warns only of rows with one.
+_TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` refuses only rows with one.
 
 Key = str | Sequence[str] | Callable[[Any], object] | None
 
@@ -80,10 +81,12 @@ class Recipe:
         timestamp: str | None = None,
         key_serializer: Serializer | Format | None = None,
         value_serializer: Serializer | Format | None = None,
-        registry: str | RegistryClient | None = None,
+        schemas: TopicSchemas | None = None,
     ) -> None:
         self.topic = topic
-        self.registry = registry
+        self.schemas = schemas or TopicSchemas(topic)
+        self.source_registry: Registry | None = None  # That of a topic whose records are copied.
+        self._refuses_exports = schemas is not None and value_serializer is None
         self._notices: set[str] = set()
         self.key = key
         self.timestamp = (
@@ -91,6 +94,8 @@ class Recipe:
         )
         self.key_serializer = serializer_of(key_serializer, "key_serializer")
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
+        self.key_serializer = self.key_serializer or self.schemas.serializer("key")
+        self.value_serializer = self.value_serializer or self.schemas.serializer("value")
         self.spelling: Spelling | None = None  # See `follow`.
         self.has_numeric_times = False  # The time's field has had a number.
         self.key_fields: list[str] = []
@@ -120,24 +125,9 @@ class Recipe:
                 )
 
     def check_metadata(self, names: Collection[str]) -> None:
-        """Warn of the first row that begins with the columns which reading a topic adds."""
-        if "offset" in names and tuple(names)[:4] == METADATA:
-            self.warn_once(
-                f"{', '.join(METADATA)} are written as fields of each value in {self.topic}. If "
-                "these rows come from a topic, copy its records with write(topic.read()), or "
-                "read the rows with metadata=False and name their key=..."
-            )
-        elif "offset" in names and tuple(names)[:6] == ("topic", *METADATA, "value"):
-            self.warn_once(
-                "these rows look like the records that `pabal consume --json` saves, but each is "
-                f"written to {self.topic} as one value. To restore their keys, values and "
-                f"headers, run `pabal produce {self.topic} FILE --format json`"
-            )
-        elif "_offset" in names and "_key" in names and self.key is None:
-            self.warn_once(
-                "the columns that a sink adds, such as _key and _offset, are written as fields of "
-                f'each value in {self.topic}. To give the records their keys, pass key="_key"'
-            )
+        """Refuse a row that has the columns which reading or exporting a topic adds."""
+        if self._refuses_exports:
+            refuse_export(self.topic, names, has_key=self.key is not None)
 
     def follow(self, key_format: KeyFormat) -> None:
         """Spell the keys as the topic's are, unless they have a serializer or other fields."""
@@ -258,8 +248,9 @@ def _record(
         own: Headers = []
         kept: dict[Part, bytes | None] = {}
         if is_record := isinstance(item, Row | Record):
-            kept, own = _kept_parts(item, recipe)
-            key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
+            kept, own = kept_parts(item, recipe.schemas, recipe.source_registry)
+            if recipe.key is None:
+                key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
             moment, item, content = item.timestamp, item.value, item.value
         elif json is None:
             content = item
@@ -306,36 +297,3 @@ def refusal(recipe: Recipe, index: int, error: Exception) -> Exception:
     """Return the error for a row that cannot be written."""
     kind = TypeError if isinstance(error, TypeError) else ValueError
     return kind(f"cannot write the row at index {index} to {recipe.topic}: {error}")
-
-
-def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Headers]:
-    """Return the bytes that a copied row keeps, and those of its headers that still hold."""
-    kept: dict[Part, bytes | None] = {}
-    headers: Headers = row.headers
-    if (original := Original.of(row)) is None:
-        return kept, headers
-    serializers: dict[Part, object] = {
-        "key": recipe.key_serializer,
-        "value": recipe.value_serializer,
-    }
-    for part, serializer in serializers.items():
-        shown = getattr(row, part)
-        has_schema = (frame := framed(original, part)) and frame[0] and not isinstance(shown, bytes)
-        is_unchanged = not serializer and original.is_shown_by(row, part)
-        is_kept = is_unchanged and original.decoder.shows_all(original, part)
-        if is_kept:
-            kept[part] = getattr(original, part)
-            own, other = original.decoder.registry, recipe.registry
-            if has_schema and own != other and urls_of(own) != urls_of(other):
-                recipe.warn_once(
-                    f"the copied {part}s name schemas of another registry than that of "
-                    f"{recipe.topic}: read them with registry=, or pass {part}_serializer="
-                )
-            continue
-        headers = [header for header in headers if header[0] != SCHEMA_IDS[part]]
-        if has_schema and not (serializer or is_unchanged or shown is None):
-            recipe.warn_once(
-                f"changed {part}s lose their schema, and are written to {recipe.topic} as text or "
-                f"JSON: pass {part}_serializer= to choose the format"
-            )
-    return kept, headers

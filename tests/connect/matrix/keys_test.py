@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 import warnings
+from contextlib import nullcontext
 from dataclasses import make_dataclass
 from random import Random
 
@@ -294,13 +295,14 @@ def test_a_stream_that_is_grouped_by_its_key_warns(cluster, worker, tmp_path, ca
     assert (counts, "pass key=" in caplog.text) == (({2}, False) if key else ({1}, True))
 
 
-def test_each_file_that_pabal_writes_loads_as_its_rows_or_warns(cluster, worker, tmp_path):
+@pytest.mark.filterwarnings("ignore:.*stays text")
+def test_each_file_that_pabal_writes_loads_as_its_rows_or_is_refused(cluster, worker, tmp_path):
     trial = Trial(cluster, worker, tmp_path, KEYS["code"], partitions=1)
     trial.fill("dicts", trial.keys)
     topic, files = trial.topic, {}
     for name, metadata in itertools.product(("csv", "parquet"), (False, True)):
         getattr(topic, f"to_{name}")(path := tmp_path / f"{metadata}.{name}", metadata=metadata)
-        files[path] = "key are written as fields" if metadata else None
+        files[path] = "metadata=False" if metadata else None
     for name, options, words in [("records", ["--json"], "--format json"), ("values", [], None)]:
         printed = command(cluster, "consume", topic.name, *options)
         (path := tmp_path / f"{name}.jsonl").write_bytes(printed)
@@ -313,16 +315,12 @@ def test_each_file_that_pabal_writes_loads_as_its_rows_or_warns(cluster, worker,
         files[path] = 'key="_key"' if metadata else None
     for path, words in files.items():
         copy = cluster.create_topic(next(NAMES))
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
+        with pytest.raises(ValueError, match=words) if words else nullcontext():
             copy.write(path, key=None if words else "id")
-        assert not words or any(words in str(one.message) for one in caught), path
         if words == "--format json":
-            copy = cluster.create_topic(next(NAMES))
             command(cluster, "produce", copy.name, path, "--format", "json")
+        elif words == "metadata=False":
+            copy.write(path, key="key", value_serializer="json")
         elif words:
-            copy = cluster.create_topic(next(NAMES))
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore")
-                copy.write(path, key="_key" if "_key" in words else "key")
+            copy.write(path, key="_key")
         assert sorted(copy.read(latest=True).keys) == sorted(CODES), path

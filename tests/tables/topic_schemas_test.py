@@ -1,0 +1,180 @@
+"""A topic with a registered schema is written, copied and read without naming that schema."""
+
+import json
+import random
+from datetime import date, datetime, timezone
+from decimal import Decimal
+
+import polars as pl
+import pytest
+from google.protobuf.source_context_pb2 import SourceContext
+
+from pabal import Cluster, Topic
+from pabal.command.cli import main
+from pabal.registry_client import RegistryClient, RegistryUnavailableError
+from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufSerializer
+from pabal.serializers import SerializationError
+from support.seed import SEED
+
+
+def record(name, *fields, **types):
+    listed = [{"name": field, "type": kind} for field, kind in types.items()]
+    return {"type": "record", "name": name, "fields": [*fields, *listed]}
+
+
+SALE = record(
+    "Sale",
+    cups="int",
+    day=["null", {"type": "int", "logicalType": "date"}],
+    at={"type": "long", "logicalType": "timestamp-millis"},
+    price={"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2},
+)
+ROW = {
+    "cups": 2,
+    "day": date(2026, 1, 31),
+    "at": datetime(2026, 1, 31, 9, tzinfo=timezone.utc),
+    "price": Decimal("9.50"),
+}
+LINE = '{"cups":2,"day":"2026-01-31","at":"2026-01-31T09:00:00Z","price":"9.50"}'
+
+
+@pytest.fixture(scope="module")
+def url(cluster):
+    return cluster.registry().url
+
+
+@pytest.fixture
+def registry(url):
+    return RegistryClient(url)
+
+
+@pytest.fixture
+def sales(topic, registry):
+    registry.register(f"{topic.name}-value", SALE)
+    return topic
+
+
+@pytest.fixture(scope="module")
+def other():
+    with Cluster() as running:
+        people = RegistryClient(running.registry().url)
+        for number in range(30):  # So that the same ids mean something else.
+            people.register(f"people{number}", record(f"Person{number}", age="int"))
+        yield running
+
+
+def consumed(topic, url):
+    return topic.read(value_deserializer=AvroDeserializer(registry=url)).values
+
+
+def test_all_kinds_of_rows_get_the_schema(sales, url, tmp_path):
+    (tmp_path / "a.jsonl").write_text(LINE)
+    (tmp_path / "a.csv").write_text("cups,day,at,price\n2,2026-01-31,2026-01-31T09:00:00Z,9.50\n")
+    encoded = AvroSerializer(SALE, registry=url).for_topic(ROW, sales.name)
+    inputs = [ROW, iter([ROW]), pl.DataFrame([ROW]), [LINE], [encoded], *tmp_path.iterdir()]
+    for rows in inputs:
+        sales.write(rows)
+    sales.write([None], keys=["gone"])
+    assert consumed(sales, url) == [*[ROW] * len(inputs), None]
+
+
+@pytest.mark.parametrize("row", [{"cups": 2}, {**ROW, "more": 1}, {**ROW, "cups": 2.5}, "tea"])
+def test_a_row_that_does_not_fit_is_refused(sales, row):
+    with pytest.raises(ValueError, match=r"index 1 .*does not fit schema.*value_serializer="):
+        sales.write([ROW, row])
+    assert len(sales) == 0
+
+
+def test_keys_protobuf_and_json_schema(topic, wide, registry, url):
+    registry.register(f"{topic.name}-key", record("Key", file_name="string"))
+    topic.write([SourceContext()], value_serializer=ProtobufSerializer(SourceContext, registry=url))
+    topic.write([{"file_name": "a"}], key="file_name")
+    assert (topic.read()[1].key, topic.read()[1].value) == ({"file_name": "a"},) * 2
+    registry.register(f"{wide.name}-value", {"required": ["n"]}, schema_type="JSON")
+    with pytest.raises(ValueError, match="required"):
+        wide.write({"m": 1})
+    wide.write({"n": 1})
+    assert wide.read(value_deserializer="bytes").values[0][5:] == b'{"n":1}'
+
+
+def test_only_a_topic_of_json_is_written_while_the_registry_is_down(cluster, sales, wide):
+    sales.write(ROW)
+    with Cluster() as gone:
+        down = gone.registry().url
+    with Cluster.connect(cluster.bootstrap_servers, registry=down) as connected:
+        assert connected.topic(wide.name).write(ROW) == 1
+        with pytest.raises(RegistryUnavailableError):
+            connected.topic(sales.name).write(ROW)
+
+
+@pytest.mark.parametrize(
+    "rows_of",
+    [lambda topic: topic, Topic.read, lambda topic: topic.read(value_deserializer="bytes")],
+)
+def test_a_copy_carries_its_schemas(topic, other, registry, url, rows_of):
+    old, new = record("Cup", n="int"), record("Cup", {"name": "m", "type": "int", "default": 0})
+    registry.register(f"{topic.name}-value", old)
+    topic.write(
+        {"m": 2},
+        keys=[7],
+        key_serializer=AvroSerializer("int", registry=url),
+        value_serializer=AvroSerializer(new, registry=url),
+    )
+    topic.write({"n": 1}, value_serializer=AvroSerializer(old, registry=url))
+    (copy := other.create_topic(topic.name)).write(rows_of(topic))
+    copy.write({"m": 3})  # The newer schema is the latest there too.
+    assert [(row.key, row.value) for row in copy] == [
+        (7, {"m": 2}),
+        (None, {"n": 1}),
+        (None, {"m": 3}),
+    ]
+
+
+def test_a_renamed_field_is_read_through_its_alias(topic, url):
+    old = record("Order", amount="long")
+    new = record("Order", {"name": "cents", "aliases": ["amount"], "type": "long"})
+    topic.write({"amount": 500}, value_serializer=AvroSerializer(old, registry=url))
+    topic.write({"cents": 700}, value_serializer=AvroSerializer(new, registry=url))
+    rows = [{"cents": 500}, {"cents": 700}]
+    assert topic.read().values == topic.to_polars(metadata=False).to_dicts() == rows
+    assert topic.count("cents > 0") == len(topic.wait_for(2, where="cents > 0")) == 2
+
+
+@pytest.mark.parametrize("read", [Topic.read, Topic.to_polars])
+def test_a_record_in_another_format_is_an_error(sales, read):
+    sales.write(ROW)
+    sales.write(ROW, value_serializer="json")
+    with pytest.raises(SerializationError, match=r"offset 1 .*not in Avro"):
+        read(sales)
+    with pytest.warns(RuntimeWarning, match="skipped 1 record"):
+        assert len(read(sales, on_error="skip")) == 1
+
+
+def test_bytes_have_no_length_and_stored_ones_stay_readable(topic, registry):
+    prefix = b"\0" + registry.register(f"{topic.name}-value", "bytes").id.to_bytes(4, "big")
+    dice = random.Random(SEED)
+    values = [b"hello", b"", b"\0", b"\x04hi", *(dice.randbytes(size) for size in range(200))]
+    topic.write(values)
+    topic.write([prefix + b"\x0ahello"])
+    assert topic.head(1, value_deserializer="bytes").values == [prefix + b"hello"]
+    assert topic.read().values == topic.to_polars()["value"].to_list() == [*values, b"hello"]
+
+
+def test_the_client_asks_whether_a_schema_is_compatible(registry, sales):
+    subject = f"{sales.name}-value"
+    assert registry.is_compatible(subject, record("Sale", cups="long"))
+    assert not registry.is_compatible(subject, record("Sale", cups="string"))
+    assert registry.is_compatible("unknown", "int")
+    assert registry.version(subject).version == 1
+
+
+def test_the_shell_writes_and_prints_json(cluster, sales, url, tmp_path, capsys, monkeypatch):
+    monkeypatch.setenv("PABAL_BOOTSTRAP_SERVER", cluster.bootstrap_servers)
+    (path := tmp_path / "a.txt").write_text(LINE)
+    assert main(["produce", sales.name, str(path), "--registry", url]) == 0
+    assert main(["produce", sales.name, str(path)]) == 1
+    assert "--registry" in capsys.readouterr().err
+    monkeypatch.setenv("SCHEMA_REGISTRY_URL", url)
+    assert main(["consume", sales.name]) == 0
+    assert json.loads(capsys.readouterr().out) == json.loads(LINE)
+    assert consumed(sales, url) == [ROW]
