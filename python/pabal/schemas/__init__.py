@@ -160,10 +160,9 @@ class AvroExtension(AvroDeserializer):
     With a ``subject``, the fields have the names of its latest schema.
     """
 
-    def __init__(self, *, registry: str | RegistryClient, subject: str | None = None) -> None:
+    def __init__(self, *, registry: str | RegistryClient | None, subject: str | None = None) -> None:
         super().__init__(registry=registry)
-        assert self._registry
-        self._aliases = Aliases(self._registry, subject) if subject else None
+        self._aliases = Aliases(self._registry, subject) if self._registry and subject else None
 
     def prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
         """Return a writer's schema in the form that `decode` takes."""

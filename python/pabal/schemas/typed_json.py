@@ -51,7 +51,7 @@ class SchemaWriter:
         if is_protobuf := schema.schema_type == "PROTOBUF":
             schema = registry.schema(schema_id, serialized=True)
         imports = registry.imports(schema.references, serialized=is_protobuf)
-        form = {"AVRO": _Avro, "JSON": _Json, "PROTOBUF": _Protobuf}[schema.schema_type]
+        form: Any = {"AVRO": _Avro, "JSON": _Json, "PROTOBUF": _Protobuf}[schema.schema_type]
         self.takes_bytes = form is _Avro and is_bytes(json.loads(schema.text))
         self.takes_text = form is _Avro and json.loads(schema.text) == "string"
         with _as_value_error():

@@ -44,7 +44,7 @@ def _kept(
     if getattr(row, part) is None or not isinstance(stored, bytes):
         return None
     is_changed = False
-    if original:
+    if original and isinstance(row, Row):
         source = original.decoder.registry_of(part)
         is_changed = not original.is_shown_by(row, part)
         if not (is_changed or original.decoder.shows_all(original, part)):
