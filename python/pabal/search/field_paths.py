@@ -22,7 +22,7 @@ def paths_into(whole: Term, terms: Iterable[Term]) -> list[Path]:
     Examples
     --------
     >>> from pabal.search import language, terms
-    >>> paths_into(terms.VALUE, terms.walk(language.parse("lines[0].cups > key.id")))
+    >>> paths_into(terms.VALUE, terms.walk(language.parse("lines[0].cups > 2")))
     [('lines',), ('lines', 0), ('lines', 0, 'cups')]
     """
     paths = set()
