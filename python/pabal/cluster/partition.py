@@ -76,7 +76,7 @@ class Partition(PartitionState):
         """Like `pabal.Topic.to_arrow`."""
         return self._topic.to_arrow(where, **self._own(options))
 
-    def _own(self, options: ReadOptions) -> dict[str, Any]:
+    def _own(self, options: HeadOptions) -> dict[str, Any]:
         if "partition" in options or "partitions" in options:
             raise TypeError(f"this is partition {self.index}: the topic's methods read the others")
         return {**options, "partition": self.index}
