@@ -177,6 +177,14 @@ log::LogCheckpoint Partitions::checkpoint_of(const TopicPartition& id, const Nam
     checkpoint.copies = image.is_only_copy(self) ? log::Copies::one : log::Copies::several;
     if (!first_delta_) return checkpoint;
     if (!image.is_only_copy(self)) checkpoint.leader_epoch = image.leader_epoch;
+    if (found && image.is_only_copy(self) && is_on_absent_disk(image, self, storage_.directories)) {
+        // With an empty folder, an operator gives up the records of that disk, so they are not
+        // missed. The high watermark beyond the end makes the opener replace the stored checkpoint.
+        const auto entries = storage_.ports->disk.list(
+            found->path + '/' + partition_directory_name(name.first, id.partition));
+        if (entries.ok() && entries->empty())
+            return {.high_watermark = checkpoint.recovery_point, .copies = checkpoint.copies};
+    }
     if (found) {
         // If the controller knows of a crash and the disk does not, the disk may be an old copy.
         if (checkpoint.clean_shutdown && std::ranges::count(image.formerly_eligible, self) > 0)
