@@ -247,7 +247,10 @@ def test_the_files_of_a_partition_are_healed(kind, ending, scope, tmp_path):
         with cluster.admin() as admin:
             # Only a compacted follower copies its log anew, and sets the old one aside.
             excused = {"beyond-end", "set-aside"} if isinstance(load, Compacted) else {"beyond-end"}
-            assert findings(admin).keys() - excused == {"repaired"}
+            assert findings(admin).keys() - excused - {"stray"} == {"repaired"}
+        # Without its id, the folder of a replica that is out of sync may be a deleted topic's.
+        for stray in victim.directory.glob(f"*.{'[0-9a-f]' * 32}-stray"):
+            assert cells[names.index(stray.name.rpartition(".")[0])].file in ("topic id", "folder")
 
 
 SHARED_FILES = (

@@ -43,7 +43,8 @@ def is_accepted(server, topic, size):
 @pytest.mark.parametrize("ending", ["stop", "kill"])
 def test_a_topic_that_filled_the_disk_is_deleted_after_a_restart(volume, ending, is_shared):
     with Servers(volume) as world:
-        settings = {"log.segment.delete.delay.ms": "0"}
+        # A restart would free the room of the commit journal.
+        settings = {"log.segment.delete.delay.ms": "0", "pabal.journal.bytes": "0"}
         (server,) = world.cluster("broker,controller", settings=settings)
         start(server)
         with pabal.Admin(server.address) as admin:

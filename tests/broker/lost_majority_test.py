@@ -93,7 +93,7 @@ def test_a_survivor_that_lagged_loses_no_records_of_the_brokers(tmp_path):
         survivor, *others, behind, ahead = servers
         start(*servers)
         admin = world.enter_context(pabal.Admin(ahead.address))
-        admin.create_topic("orders", replicas=[[3, 4]])
+        admin.create_topic("orders", replicas=[[3, 4]], config={"min.insync.replicas": 1})
         eventually(
             lambda: len({voter.log_end_offset for voter in admin.describe_quorum().voters}) == 1
         )

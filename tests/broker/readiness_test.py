@@ -43,7 +43,7 @@ def test_metrics_count_what_a_stopped_broker_leaves_behind(tmp_path):
             eventually(lambda: len(admin.describe_cluster().brokers) == 3)
             admin.create_topic("three", partitions=6, replication_factor=3)
             admin.create_topic("all", replication_factor=3, config={"min.insync.replicas": 3})
-            admin.create_topic("one", partitions=3, config={"min.insync.replicas": 2})
+            admin.create_topic("one", 3, 1, config={"min.insync.replicas": 2})
         assert total("pabal_under_replicated_partitions") == 0
         assert total("pabal_under_min_isr_partitions") == 0
 

@@ -263,12 +263,12 @@ TEST(Connection, a_malformed_request_closes_the_connection_after_earlier_respons
     world.create_topic("topic");
     Client client(&world);
     const Bytes good = world.produce_frame(2);
-    client.send(ConnectionWorld::versions_frame(1));
     std::string cut(good.begin(), good.end());
     cut.resize(40);
     cut[3] = 36;
-    client.send(Bytes::copy_of(cut));
-    client.send(ConnectionWorld::versions_frame(3));
+    // In one write, since bytes that arrive after the close would reset the connection.
+    client.send(Bytes::copy_of(std::string(ConnectionWorld::versions_frame(1).text()) + cut +
+                               std::string(ConnectionWorld::versions_frame(3).text())));
     EXPECT_TRUE(world.soon([&] { return client.ended(); }));
     EXPECT_THAT(client.correlation_ids(), ElementsAre(1));
     EXPECT_EQ(world.partition("topic")->high_watermark(), Offset(0));

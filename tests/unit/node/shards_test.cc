@@ -31,6 +31,7 @@ protected:
             // Otherwise a lone broker would sync every topic, not only those that ask for it.
             {"log.flush.interval.messages", "9223372036854775807"},
             {"pabal.shards.turn.bytes", "1000"},
+            {"pabal.sync.replicas", "none"},
             {"pabal.shards.balance.interval.ms", std::to_string(balance_interval_ms)},
         });
         node.emplace(std::move(ports), *config, NodeOptions(), Logger());
