@@ -174,7 +174,7 @@ def offsets_at(
         if any(place in span for span in _LIKE_TIMES) and all(place > at for at in ends.values()):
             raise ValueError(
                 f"{place} is beyond the last offset, and looks like a time; a number here is an "
-                "offset, so give a time as a datetime, or as text such as 2026-11-21T10:00:00Z"
+                "offset, so pass a datetime, or a text such as 2026-11-21T10:00:00Z"
             )
         wanted = dict.fromkeys(starts, place)
     else:

@@ -16,8 +16,9 @@ from pabal import _requests
 from pabal._base.arguments import timestamp
 from pabal._base.plurals import counted
 from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
+from pabal._client.client_config import PRODUCER
 from pabal._requests import Client
-from pabal.command.clients import add_producer_options, open_producer
+from pabal.command.clients import add_producer_options, given_settings, open_producer
 from pabal.command.connection import connected, security_settings, servers_of, user_errors
 from pabal.command.line_sender import LineSender
 from pabal.command.parser import CommandParser, partition
@@ -180,9 +181,10 @@ def _produce(options: Namespace) -> int:
             file = cast(BufferedReader, copy)
         serializers = serializers_of(options) | _registered_serializers(options)
         shown = _key_format(options)
-        hash_name = shown.partitioner if shown else "sticky"
-        opened = open_producer(options, "pabal-produce", partitioner=hash_name, **serializers)
-        producer = stack.enter_context(opened)
+        chosen: dict[str, Any] = dict(serializers)
+        if shown and "partitioner" not in given_settings(options, PRODUCER):
+            chosen["partitioner"] = shown.partitioner
+        producer = stack.enter_context(open_producer(options, "pabal-produce", **chosen))
         lines = _records(file, form, options, shown)
         if options.format == "json" and options.check_times:
             admin = stack.enter_context(connected(options))
@@ -261,7 +263,7 @@ def _checking_times(lines: Iterable[_Line], admin: Client, topic: str, now: int)
     for number, record in lines:
         try:
             if isinstance(record, dict) and (time := record.get("timestamp")) is not None:
-                check.allowed_around(timestamp(time), is_number=isinstance(time, int))
+                check.allowed_around(timestamp(time, "timestamp"), is_number=isinstance(time, int))
         except ValueError as error:
             yield number, error
             return

@@ -38,6 +38,7 @@ class KeySampler:
 
     def __init__(self) -> None:
         self._format = KeyFormat()
+        self._may_read = True
         self._partition_count = 0
         self._valid_sizes = range(0)  # Sums of the log end offsets.
 
@@ -46,7 +47,9 @@ class KeySampler:
     ) -> KeyFormat:
         """Return the format of the keys in the partitions that have a leader."""
         led = [one.index for one in topic.partitions if one.leader >= 0]
-        with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to read.
+        if not self._may_read:
+            return self._format
+        try:
             ends = _requests.offsets.of_topic(client.within(_SECONDS), topic.name, LOG_END, led)
             size, count = sum(ends.values()), len(topic.partitions)
             if size in self._valid_sizes and count == self._partition_count:
@@ -56,6 +59,8 @@ class KeySampler:
             self._format = _format_of(records, count)
             is_telling = len({record.key for record in records}) >= _TELLING_COUNT
             self._valid_sizes = range(size, 2 * size if is_telling else size + 1)
+        except TopicAuthorizationFailedError:  # A writer need not be allowed to read.
+            self._may_read = False
         return self._format
 
     def note_written(self, count: int) -> None:

@@ -132,7 +132,11 @@ class Sender:
         lost = [f"the refused {_listed(refused)}"] if refused else []
         lost += [f"perhaps the unacknowledged {_listed(unknown)}"] if unknown else []
         outcome = f"(after {counted(count, 'row', commas=True)} had been sent)"
-        outcome += "; every sent row has arrived" + f", except {' and '.join(lost)}" * bool(lost)
+        if len(refused) == count:
+            outcome += "; no row has arrived"
+        else:
+            outcome += "; every sent row has arrived"
+            outcome += f", except {' and '.join(lost)}" if lost else ""
         if is_own:
             error.args = (f"{error} {outcome}",)
         else:  # Its text need not come from its arguments.
