@@ -44,7 +44,8 @@ def growth_in(places: list[_Place], partition_count: int) -> Growth | None:
 
 
 def _counts(name: PartitionerName, places: list[_Place], partition_count: int) -> list[int]:
-    keys, rest, counts = sorted({key for key, _ in places}), set(places), []
+    keys, rest = sorted({key for key, _ in places}), set(places)
+    counts: list[int] = []
     explained = {
         count: set(zip(keys, partitions_for(keys, count, partitioner=name), strict=True))
         for count in range(partition_count, 0, -1)[:_MOST_TRIED]
