@@ -104,6 +104,15 @@ def test_a_handle_notices_a_writer_that_came_after_its_first_look(cluster, wide)
     assert places(wide) == stored
 
 
+def test_a_handle_notices_its_own_write_with_another_hash(wide):
+    wide.write(["tea"], keys=[1])
+    wide.partition_for(1)
+    wide.write(ROWS * 6, key="id", partitioner="librdkafka")
+    stored = places(wide)
+    wide.write(ROWS, key="id")
+    assert places(wide) == stored
+
+
 def test_a_grown_topic_shows_no_hash(cluster, wide):
     fill(cluster, wide, SPELLINGS["bare"][1], partitioner="librdkafka")
     wide.add_partitions(7)
