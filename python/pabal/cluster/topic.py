@@ -384,7 +384,7 @@ class Topic(TopicHandle):
             check = TimeCheck(self._name, self.config, sender.now(), "check_times=False")
             chunks = write_checks.checking_times(chunks, recipe, check)
         sender.send_all(chunks, reads_all=is_listed)
-        if self._keys and has_keys:
+        if self._keys and recipe.spelling and partition is None and "partitioner" not in options:
             self._keys.note_written(sender.count)
         self._written = sender.headers
         return sender.count
@@ -992,6 +992,7 @@ class Topic(TopicHandle):
 
         check_may_change(self._login({}), f"clearing {self._name}")
         clear(self._admin(), self._name, seconds(timeout, "timeout"), force=force)
+        self._keys = None
 
     def add_partitions(
         self, total: int, *, dry_run: bool = False, force: bool = False, timeout: Duration = 30.0

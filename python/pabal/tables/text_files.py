@@ -31,6 +31,7 @@ from pabal.rows.layout import Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
 from pabal.tables.frame_marks import marked
 
+_CHUNK_BYTES = 16 << 20
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 _NAMES: dict[object, str] = {
     **{given: kind.name for given, kind in OF_CLASS.items()},
@@ -147,8 +148,15 @@ def _observe_rows(table: FileRows, reader: LineReader) -> None:
 
 def _numbered_rows(table: FileRows, reader: LineReader) -> Iterator[list[tuple[int, Any]]]:
     reader.seek(Place())
-    rows = ((reader.line, row) for row in table.rows(reader, is_complete=True))
-    while some := list(islice(rows, CHUNK_ROWS)):
+    rows = table.rows(reader, is_complete=True)
+    while True:
+        some, stop = [], reader.place.position + _CHUNK_BYTES
+        for row in islice(rows, CHUNK_ROWS):
+            some.append((reader.line, row))
+            if reader.place.position > stop:
+                break
+        if not some:
+            return
         _refuse([row for _, row in some if isinstance(row, BadRow)])
         yield some
 
