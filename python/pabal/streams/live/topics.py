@@ -71,6 +71,7 @@ class Preparation:
     ) -> None:
         self._clients = clients
         topics = plan.topics
+        self._letters = None if plan.dead_letters is None else topics[plan.dead_letters].name
         existing = set(clients.admin.list_topics())
         for topic in topics:
             if topic.kind == "source" and topic.name not in existing:
@@ -102,6 +103,8 @@ class Preparation:
 
         needed = {self.program_topic.name: program_topic.PARTITIONS}
         needed |= zip((topic.name for topic in topics), self.layout.partitions, strict=True)
+        if self._letters is not None:
+            needed[self._letters] = 1
         self.missing = {name: count for name, count in needed.items() if name not in existing}
 
     def create(self) -> None:
@@ -112,13 +115,12 @@ class Preparation:
         self._prepare_internal(self.program_topic.name, program_topic.TOPIC_CONFIG)
         # First, so that a reset finds every topic.
         self.program_topic.add_plan(self._plan, self._stores)
-        topics, replicas = self._plan.topics, clients.settings["replication_factor"]
-        letters = None if self._plan.dead_letters is None else topics[self._plan.dead_letters].name
-        for topic, count in zip(topics, self.layout.partitions, strict=True):
+        replicas = clients.settings["replication_factor"]
+        for topic, count in zip(self._plan.topics, self.layout.partitions, strict=True):
             name, counts[topic.name] = topic.name, count
             if topic.kind in _CONFIGS:
                 self._prepare_internal(name, {**_INTERNAL_CONFIG, **_CONFIGS[topic.kind]})
-            elif name == letters:
+            elif name == self._letters:
                 self._prepare_dead_letters(name, replicas)
             elif name in self.missing:
                 clients.create_topic(name, count, replicas, self._sink_config(name))
