@@ -161,7 +161,7 @@ def test_state_that_is_stored_by_the_bytes_of_keys_is_not_continued_by_their_val
         TestDriver(joined()).upgrade(joined(key="id"))
 
 
-@pytest.mark.parametrize("how", ["registry", "deserializer", "neither"])
+@pytest.mark.parametrize("how", ["registry", "value_deserializer", "neither"])
 def test_keys_in_avro_are_read_through_the_registry(cluster, how):
     url = cluster.registry().url
     fields = [{"name": "id", "type": "long"}, {"name": "country", "type": "string"}]
