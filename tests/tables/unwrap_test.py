@@ -136,13 +136,10 @@ def test_records_can_be_read_as_they_are_stored(filled):
     assert topic.read(latest=True, unwrap=False).values == topic.read(since=1).values
 
 
-def test_a_search_for_deletes_says_that_latest_hides_them(filled, caplog):
-    log_once.cache_clear()
+def test_latest_hides_deletes_unless_the_envelopes_are_wanted(filled):
     topic = filled(change("c", n=1), change("d"), keys="ab")
     assert topic.count('op == "d"', latest=True, unwrap=False) == 1
-    assert not caplog.messages
     assert topic.count('op == "d"', latest=True) == 0
-    assert "unwrap=False" in caplog.text
 
 
 def test_a_column_named_payload_does_not_replace_the_envelope(filled):

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pabal._base.notices import log_once
 from pabal.records import Record
 from pabal.rows.changes import COLUMNS, OPERATION, UNCHANGED, Headers, names_in
-from pabal.rows.decoding import DELETED, is_envelope
+from pabal.rows.decoding import is_envelope
 from pabal.rows.registry_formats import framed
 
 _MOST_NAMES = 20
@@ -21,15 +21,6 @@ def log_envelopes(topic: str, columns: Iterable[str]) -> None:
         log_once(
             f"the records of {topic} are in envelopes of Debezium or JsonConverter: unwrap=True "
             "gives the table's rows with their types, for SQL as scan_polars(unwrap=True)"
-        )
-
-
-def log_hidden_deletes(topic: str, fields: Container[str]) -> None:
-    """Say that ``latest`` without ``unwrap`` drops deletes, if the filter looks for them."""
-    if "op" in fields or DELETED in fields:
-        log_once(
-            f"latest=True leaves out the deleted keys of {topic}: unwrap=False keeps those whose "
-            "last record is no tombstone"
         )
 
 

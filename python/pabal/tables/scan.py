@@ -36,7 +36,7 @@ from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import LateFieldError, Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
-from pabal.tables.change_notices import log_altered_columns, log_hidden_deletes, log_limits
+from pabal.tables.change_notices import log_altered_columns, log_limits
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.newest import current_offsets, newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
@@ -277,8 +277,6 @@ class Scan:
         newest = newest_records(read, decoder)
         offsets = current_offsets(newest, decoder, self._partition_count)
         self._lacks_deletes = not newest.has_deletes
-        if newest.has_deletes and "unwrap" not in self.options:
-            log_hidden_deletes(self.topic, self.fields)
         if self.columns != set() or self.where is not None:
             self._restore_values(newest.histories(offsets), decoder)
             log_altered_columns(self.topic, newest.column_lists(), self._used_columns())
