@@ -160,7 +160,9 @@ class AvroExtension(AvroDeserializer):
     With a ``subject``, the fields have the names of its latest schema.
     """
 
-    def __init__(self, *, registry: str | RegistryClient | None, subject: str | None = None) -> None:
+    def __init__(
+        self, *, registry: str | RegistryClient | None, subject: str | None = None
+    ) -> None:
         super().__init__(registry=registry)
         self._aliases = Aliases(self._registry, subject) if self._registry and subject else None
 
