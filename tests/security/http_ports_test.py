@@ -1,5 +1,6 @@
 """The HTTP ports of programs that log in to a cluster show nobody more than the cluster would."""
 
+import re
 import stat
 from functools import partial
 from urllib.parse import urlsplit
@@ -14,7 +15,7 @@ from pabal.registry_client import RegistryClient
 from pabal.streams import col
 from streams.live import eventually
 
-SECURITY = pabal.Security(users=["ann"], super_users=["ann"])
+SECURITY = pabal.Security(users=["ann", "bob"], super_users=["ann"])
 
 
 @pytest.fixture(scope="module")
@@ -23,10 +24,10 @@ def secured():
         yield cluster
 
 
-def anonymous_status(url, path, method="GET"):
+def anonymous_status(url, path, method="GET", **login):
     address = f"http://127.0.0.1:{urlsplit(url).port}{path}"
     try:
-        return HttpClient({}).request(method, address, timeout=60, parse=bytes)[0]
+        return HttpClient(login).request(method, address, timeout=60, parse=bytes)[0]
     except LoginError:
         return 401
 
@@ -83,7 +84,7 @@ def test_the_instances_of_a_program_arrange_their_login(secured, tmp_path, capsy
         assert anonymous_status(first.url, "/pause", "POST") == 401
         assert anonymous_status(first.url, "/metrics") == 200
         address = "127.0.0.1:0"
-        for _ in range(2):  # The second time, the same address has another token.
+        for _ in range(2):  # The second time, the same address has forgotten the token.
             with start(state_dir=tmp_path / "b", application_server=address) as other:
                 address = urlsplit(other.url).netloc
                 eventually(lambda: len({one["url"] for one in first._report()["owners"]}) == 2)
@@ -91,6 +92,27 @@ def test_the_instances_of_a_program_arrange_their_login(secured, tmp_path, capsy
                 assert len(first.table("cups").scan()) == len(other.table("cups").scan()) == 20
         assert main(["streams", "query", "shop", "cups", "tea 3", *command]) == 0
         assert main(["streams", "describe", "shop", "--json", *command]) == 0
-        output = capsys.readouterr().out
-        assert '{"cups": 1}' in output and first._token not in output
+        assert '{"cups": 1}' in capsys.readouterr().out
     assert stat.S_IMODE((tmp_path / "a").stat().st_mode) == 0o700
+
+
+def test_reading_the_topic_of_a_program_opens_no_port(secured, tmp_path, capsys):
+    till = pabal.Streams("till")
+    till.stream("sales", str).group_by("value").agg(cups=col("value").len()).table("cups")
+    secured.create_topic("sales").write(["tea"])
+    secured.allow("bob", "read", topic="till-program")
+    secured.allow("bob", "describe", group="till")
+
+    def query(user):
+        login = ["--command-config", str(secured.client_properties(user))]
+        return main(["streams", "query", "till", "cups", "-b", secured.bootstrap_servers, *login])
+
+    login = secured.client_settings("ann")
+    with till.start(login.pop("bootstrap_servers"), state_dir=tmp_path, **login) as running:
+        running.wait_until_caught_up()
+        assert (query("ann"), query("bob")) == (0, 1)
+        assert "write to the topic till-program" in capsys.readouterr().err
+        stored = [(one.key, one.value) for one in secured.topic("till-program").read()]
+        assert b"caller/" in str(stored).encode()
+        for word in set(re.findall("[0-9a-f]{32,}", str(stored))):
+            assert anonymous_status(running.url, "/tables/cups", http_token=word) == 401

@@ -194,10 +194,9 @@ def _instances(options: Namespace, *, needs_all: bool = False) -> tuple[Remote, 
     with _loading(options):
         name, program = program_id(options.program)
     with _clients(options, program) as clients:
-        listed = ProgramTopic(clients, name, set(clients.admin.list_topics()))
         with user_errors():
-            remote = Remote(http_settings(clients.settings), lambda: listed.tokens)
-        urls = listed.urls
+            remote = Remote(clients, name, http_settings(clients.settings))
+        urls = ProgramTopic(clients, name, set(clients.admin.list_topics())).urls
         reports, denials = remote.reports_of(urls, name, clients.cluster_id)
         members = clients.member_count(name)
     if not reports and not members:

@@ -161,6 +161,8 @@ class HttpServer:
         The address of a reverse proxy, which may pass on its path and host name or replace them.
     settings : mapping, optional
         Checked `HttpSettings`.
+    logins : Logins, optional
+        In place of those in ``settings``.
     uses_cluster_login : bool
         The routes act with a login at the cluster, so the port needs one even on loopback.
     start_page : str, optional
@@ -184,12 +186,13 @@ class HttpServer:
         allowed_hosts: Iterable[str] = (),
         public_url: str | None = None,
         settings: Mapping[str, Any] | None = None,
+        logins: Logins | None = None,
         uses_cluster_login: bool = False,
         start_page: str | None = None,
         content_type: str = "application/json",
     ) -> None:
         settings = settings or {}
-        self._logins, self._tls = Logins(settings), server_tls(settings)
+        self._logins, self._tls = logins or Logins(settings), server_tls(settings)
         names = items(allowed_hosts, "allowed_hosts")
         # A rebinding page has neither the login nor the certificate's name.
         self._takes_any_name = not names and bool(self._logins.schemes or self._tls)
@@ -203,7 +206,7 @@ class HttpServer:
         self.port: int = self._listener.getsockname()[1]
         address = self._listener.getsockname()[0]
         self._is_loopback = is_loopback(address)
-        if lacks_login(settings, address, uses_cluster_login):
+        if logins is None and lacks_login(settings, address, uses_cluster_login):
             self._listener.close()
             reason = "its process logs in to the cluster"
             raise ValueError(

@@ -53,6 +53,7 @@ LISTED = {
     "store/": {"definition", "fields"},
     "topic/": {"kind"},
     "instance/": {"url"},
+    "caller/": {"url"},
     "output/": {"is_own", "stale_before"},
     "claim/": {"at"},
     "rows/": {"topic_id", "type", "key"},

@@ -29,8 +29,8 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     """Settings of `Streams.start` and `Streams.run`, in addition to `ClientSettings`.
 
     The `pabal.http.HttpSettings` protect the port of ``application_server``. The instances also
-    use them to ask each other. If the port needs a login and has none, each instance makes up a
-    token, which the others and ``pabal streams`` read from the program's topic.
+    use them to ask each other. If the port needs a login and has none, it admits the instances and
+    the ``pabal streams`` commands that may write to the program's topic.
 
     Attributes
     ----------

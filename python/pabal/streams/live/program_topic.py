@@ -3,8 +3,9 @@
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
-inferred for a source. ``joins`` serves `earlier_joins`. All this is in the first partition; the
-second one is the program's `commit_log`. Its `LISTED` has these keys, since links need them too.
+inferred for a source. ``joins`` serves `earlier_joins`, and ``caller/DIGEST`` serves `callers`.
+All this is in the first partition; the second one is the program's `commit_log`. Its `LISTED` has
+these keys, since links need them too.
 """
 
 from __future__ import annotations
@@ -74,9 +75,9 @@ class ProgramTopic:
         return sorted({entry["url"] for entry in self._listed("instance").values()})
 
     @property
-    def tokens(self) -> dict[str, str | None]:
-        """By address, the token that each instance has made up for its port, if it has."""
-        return {entry["url"]: entry.get("token") for entry in self._listed("instance").values()}
+    def callers(self) -> dict[str, str]:
+        """By the digest of a token, the address of the instance that is to admit it."""
+        return {digest: entry["url"] for digest, entry in self._listed("caller").items()}
 
     @property
     def version(self) -> Version | None:
@@ -147,16 +148,14 @@ class ProgramTopic:
         joins = {"joins": {"by_key": self.joins_by_key or []}}
         self._write({**joins, **stores, **topics}, self._clients.timeout)
 
-    def add_instance(self, name: str, url: str, token: str | None) -> None:
-        """List an instance, in place of killed ones that had its address."""
-        listed = self._listed("instance").items()
-        killed: Entries = {f"instance/{one}": None for one, entry in listed if entry["url"] == url}
-        entry = {"url": url, "token": token} if token else {"url": url}
-        self._write({**killed, f"instance/{name}": entry}, self._clients.timeout)
+    def set_instance(self, name: str, url: str | None, timeout: float) -> None:
+        """List an instance, or with None remove it."""
+        self._write({f"instance/{name}": None if url is None else {"url": url}}, timeout)
 
-    def remove_instance(self, name: str, timeout: float) -> None:
-        """Remove an instance from the list."""
-        self._write({f"instance/{name}": None}, timeout)
+    def set_caller(self, digest: str, url: str | None) -> None:
+        """List the digest of a token for the instance at ``url``, or with None remove it."""
+        entry = None if url is None else {"url": url}
+        self._write({f"caller/{digest}": entry}, self._clients.timeout)
 
     def _listed(self, kind: str) -> dict[str, dict[str, Any]]:
         return {

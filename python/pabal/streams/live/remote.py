@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import socket
 import uuid
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, cast
 from urllib.parse import quote, urlencode, urlsplit
 
-from pabal.errors import PabalError
+from pabal.errors import KafkaError, PabalError
 from pabal.http.client import AccessError, HttpClient, LoginError
 from pabal.http.server import HttpError
 from pabal.http.settings import with_token
 from pabal.rows.json_values import from_json
+from pabal.streams.live.callers import listed_token
+from pabal.streams.live.clients import Clients
 from pabal.streams.reports import Report, StreamsError
 
 _STATUS_SECONDS = 2.0
+_LOGIN_SECONDS = 10.0  # For an instance to find a new token in the program's topic.
 _NO_PORT = "off://"
 
 
@@ -28,15 +31,12 @@ def address_without_port() -> str:
 class Remote:
     """Requests with the login and the certificates of checked `HttpSettings`.
 
-    An instance that refuses that login may have made up a token, which ``listed_tokens`` returns.
+    If an instance refuses that login, a token is listed for it; see `callers`.
     """
 
-    def __init__(
-        self, settings: Mapping[str, Any], listed_tokens: Callable[[], Mapping[str, str | None]]
-    ) -> None:
+    def __init__(self, clients: Clients, program_id: str, settings: Mapping[str, Any]) -> None:
+        self._clients, self._program_id, self._settings = clients, program_id, settings
         self._client = HttpClient(settings)
-        self._settings = settings
-        self._listed_tokens = listed_tokens
         self._token_clients: dict[str, HttpClient] = {}  # By URL.
 
     def request(
@@ -70,28 +70,26 @@ class Remote:
             raise HttpError(503, f"the instance at {url} cannot be reached: {error}") from None
 
     def _send(self, url: str, method: str, target: str, timeout: float) -> tuple[int, Any]:
-        def send() -> tuple[int, Any]:
-            client = self._token_clients.get(url, self._client)
+        client = self._token_clients.get(url, self._client)
+        try:
             return client.request(method, target, timeout=timeout, parse=from_json)
-
+        except LoginError as error:
+            refusal = error
         try:
-            return send()
+            with listed_token(self._clients, self._program_id, url) as token:
+                client = HttpClient(with_token(self._settings, token))
+                timeout += _LOGIN_SECONDS
+                answer = client.request(method, target, timeout=timeout, parse=from_json)
         except LoginError:
-            try:
-                tokens = self._listed_tokens()
-            except PabalError as error:
-                raise ConnectionError(f"its token cannot be read: {error}") from None
-        if token := tokens.get(url):
-            self._token_clients[url] = HttpClient(with_token(self._settings, token))
-        else:
-            self._token_clients.pop(url, None)
-        try:
-            return send()
-        except LoginError:
-            if url in tokens and not token:
-                raise
-            # An instance joins its group a moment before it lists itself.
-            raise ConnectionError("it has not listed its token yet") from None
+            raise refusal from None
+        except PabalError as error:
+            may_pass = isinstance(error, KafkaError) and error.retriable
+            raise (ConnectionError if may_pass else AccessError)(
+                f"{refusal}; unless the program has an http_token, a caller must be allowed to "
+                f"write to the topic {self._program_id}-program: {error}"
+            ) from None
+        self._token_clients[url] = client
+        return answer
 
     def reports_of(
         self, urls: Iterable[str], program_id: str, cluster_id: str

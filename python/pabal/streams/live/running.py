@@ -6,7 +6,6 @@ import contextlib
 import logging
 import math
 import os
-import secrets
 import socket
 import threading
 from collections.abc import Callable, Mapping
@@ -27,16 +26,15 @@ from pabal.descriptions import TopicPartition
 from pabal.display import html_table
 from pabal.http.monitoring import monitoring_server
 from pabal.http.server import HttpServer, lacks_login
-from pabal.http.settings import with_token
 from pabal.streams.changes import StateChange, as_recomputed, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import FailureHandler
 from pabal.streams.live import commit_partition, topic_limits
+from pabal.streams.live.callers import ListedLogins
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.edits import Defined
 from pabal.streams.live.log_warnings import Watch
 from pabal.streams.live.metrics import metrics_text
-from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.progress import Progress
 from pabal.streams.live.recomputing import Recomputation
 from pabal.streams.live.remote import Remote, address_without_port
@@ -136,7 +134,7 @@ class Running(Connected):
     def _start(self, stack: contextlib.ExitStack, end: End) -> None:
         clients = self._clients
         protection = http_settings(clients.settings)
-        self._remote = Remote(protection, self._listed_tokens)
+        self._remote = Remote(clients, self.id, protection)
         has_failed_over = commit_partition.complete_fail_over(clients, self.id)
         preparation = Preparation(clients, self._plan)
         require_compatible(preparation.changes)
@@ -178,7 +176,7 @@ class Running(Connected):
         routes.running = self
 
         name = f"{socket.gethostname()}:{self.state_dir}"
-        preparation.program_topic.add_instance(name, self._address, self._token)
+        preparation.program_topic.set_instance(name, self._address, clients.timeout)
         stack.callback(_unlist, preparation, name)
         threading.Thread(target=self._watch, name="pabal-streams", daemon=True).start()
 
@@ -187,22 +185,21 @@ class Running(Connected):
     ) -> None:
         clients, settings = self._clients, self._clients.settings
         self._url: str | None = None
-        self._token: str | None = None  # Others find it in the program's topic.
         self.metrics_url: str | None = None
         if address := server_address(settings["application_server"]):
             if "http_ca_file" in protection and "http_certificate_file" not in protection:
                 raise ValueError("http_ca_file needs http_certificate_file to turn on TLS")
-            if lacks_login(protection, address[0], logs_in(clients.servers, clients.given)):
-                self._token = secrets.token_hex(16)
-                protection = with_token(protection, self._token)
-            server = HttpServer(routes.all(), host=address[0], port=address[1], settings=protection)
+            host, port = address
+            logins = None
+            if lacks_login(protection, host, logs_in(clients.servers, clients.given)):
+                logins = ListedLogins(clients, self.id, lambda: self.url)
+            server = HttpServer(
+                routes.all(), host=host, port=port, settings=protection, logins=logins
+            )
             self._url = stack.enter_context(server).url
         if address := metrics_address(settings["metrics_listener"]):
             self.metrics_url = stack.enter_context(monitoring_server(routes.all(), *address)).url
         self._address = self._url or address_without_port()  # How the other instances know it.
-
-    def _listed_tokens(self) -> dict[str, str | None]:
-        return ProgramTopic(self._clients, self.id, set(self._clients.admin.list_topics())).tokens
 
     @property
     def url(self) -> str:
@@ -536,7 +533,7 @@ def _stop_instance_at(place: tuple[str, Path]) -> None:
 
 def _unlist(preparation: Preparation, name: str) -> None:
     with contextlib.suppress(errors.PabalError, TimeoutError):
-        preparation.program_topic.remove_instance(name, _BRIEF_SECONDS)
+        preparation.program_topic.set_instance(name, None, _BRIEF_SECONDS)
 
 
 def _limit(timeout: Duration | None) -> float:
