@@ -7,7 +7,7 @@ import fcntl
 import os
 from pathlib import Path
 
-__all__ = ["sync_file", "sync_folder"]
+__all__ = ["make_folder", "sync_file", "sync_folder"]
 
 
 def sync_file(descriptor: int) -> None:
@@ -42,3 +42,11 @@ def sync_folder(path: Path) -> None:
         sync_file(descriptor)
     finally:
         os.close(descriptor)
+
+
+def make_folder(path: Path, mode: int = 0o777) -> None:
+    """Create a folder and its missing parents with this mode, so that they survive a power loss."""
+    if not path.is_dir():
+        make_folder(path.parent, mode)
+        path.mkdir(mode, exist_ok=True)
+        sync_folder(path.parent)

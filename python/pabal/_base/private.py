@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 from pathlib import Path
 
-from pabal._base.durability import sync_folder
+from pabal._base.durability import make_folder
 
 __all__ = ["make_private_folder", "write_private"]
 
@@ -15,10 +15,7 @@ def make_private_folder(path: Path) -> None:
 
     A folder that exists keeps its mode, so that its owner can share it.
     """
-    if not path.is_dir():
-        make_private_folder(path.parent)
-        path.mkdir(mode=0o700, exist_ok=True)
-        sync_folder(path.parent)
+    make_folder(path, 0o700)
 
 
 def write_private(path: Path, content: str) -> Path:

@@ -15,7 +15,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal
 
-from pabal._base.durability import sync_file, sync_folder
+from pabal._base.durability import make_folder, sync_file, sync_folder
 from pabal._base.libraries import library
 
 # Few, so that a worker can show the error while it retries by itself.
@@ -136,14 +136,6 @@ class LocalStore(Store):
 
     def delete(self, name: str) -> None:
         (self.root / name).unlink(missing_ok=True)
-
-
-def make_folder(path: Path) -> None:
-    """Create a folder and its parents, so that they survive a power loss."""
-    if not path.is_dir():
-        make_folder(path.parent)
-        path.mkdir(exist_ok=True)
-        sync_folder(path.parent)
 
 
 class S3Store(Store):

@@ -16,7 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pabal import _core
-from pabal._base.private import write_private
+from pabal._base.private import make_private_folder, write_private
 from pabal._base.real_time import time_until
 from pabal.cluster.broker import Broker
 from pabal.cluster.certificates import LOOPBACK, NEVER, CertificateAuthority
@@ -48,7 +48,7 @@ class Keyring:
         self.security = security
         self.passwords: dict[str, str | None] = {}
         self._directory = directory
-        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        make_private_folder(directory)
         self._authority = CertificateAuthority(directory, "ca")
         self._node_authority = CertificateAuthority(directory, "node-ca")
         self._node_store = self._node_authority.issue(directory / "node.pem", OWN_USER, LOOPBACK)

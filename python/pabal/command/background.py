@@ -410,7 +410,6 @@ class BackgroundCluster:
         if self._keyring is not None:
             listeners = f"CLIENT://{broker.address},INTERNAL://127.0.0.1:{broker.internal_port}"
             config = self._keyring.broker_properties(config)
-            self.folder.chmod(0o700)  # Its files have passwords.
         voters = ",".join(f"{one.id}@127.0.0.1:{one.controller_port}" for one in self.brokers)
         properties = {
             "process.roles": "broker,controller",
@@ -423,7 +422,7 @@ class BackgroundCluster:
             **({} if broker.rack is None else {"broker.rack": broker.rack}),
         }
         path = self.folder / f"broker-{broker.id}.properties"
-        path.write_text(properties_text(properties), encoding="utf-8")
+        write_private(path, properties_text(properties))  # It may have passwords.
         arguments = self._prepare_faults(broker) if self.accepts_faults else []
         with open(self.log(broker), "ab") as log:
             process, reader = start_server(

@@ -9,10 +9,9 @@ from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import ClassVar
 
-from pabal._base.durability import sync_file, sync_folder
+from pabal._base.durability import make_folder, sync_file, sync_folder
 from pabal.connect.api import Sink
 from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.sinks.stores import make_folder
 from pabal.records import Record
 from pabal.rows.connect_json import has_schema
 from pabal.rows.json_values import from_json, to_text

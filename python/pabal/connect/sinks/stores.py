@@ -8,9 +8,9 @@ from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 
 from pabal._base import stores
+from pabal._base.durability import make_folder
 from pabal._base.stores import Store as Store
 from pabal._base.stores import check_location
-from pabal._base.stores import make_folder as make_folder
 from pabal.connect.api import ConfigError, Connector, require, secret
 
 
