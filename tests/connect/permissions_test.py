@@ -12,6 +12,7 @@ import pytest
 from connect.rest_test import CONFIG, Client
 from pabal import Cluster
 from pabal.connect import ConnectorFailed
+from pabal.connect.config.files import read_files
 
 PUT = "PUT /connectors/one/config"
 
@@ -57,13 +58,29 @@ def test_a_stored_connector_keeps_its_paths_and_its_code(
     rest("PUT /connectors/two/config", config, 400)
 
 
+def test_rest_reads_only_the_variables_that_the_owner_has_named(cluster, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("TILL_OUT", "out")
+    monkeypatch.setenv("TILL_SECRET", "s3cr3t")
+    config = {"class": "lines", "path": "${env:TILL_OUT}", "topics": "t"}
+    with cluster.worker() as worker:
+        rest = Client(worker)
+        assert "--secret-variables" in rest(PUT, config, 400)["message"]
+        worker.create("one", config)
+        rest("PATCH /connectors/one/config", {"topics": "u"})
+        rest("PATCH /connectors/one/config", {"topics": ["${env:TILL_SECRET}"]}, 400)
+    (tmp_path / "worker.properties").write_text("bootstrap.servers=a:1\nconfig.providers=env")
+    variables = read_files([tmp_path / "worker.properties"]).secret_variables
+    Client(cluster.worker(secret_variables=variables))("PUT /connectors/two/config", config, 201)
+
+
 def test_rest_uses_only_files_in_the_data_folders(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (data := tmp_path / "data").mkdir()
     (outside := tmp_path / "outside").write_text("tea\n")
     (data / "link").symlink_to(outside)
-    rest = Client(cluster.worker(data_folders=[data]))
+    rest = Client(cluster.worker(data_folders=[data], secret_variables="TILL_.*"))
     table = {"class": "table", "tables": "t", "dsn": str(outside)}
     iceberg = {"class": "iceberg", "topics": "t", "table": "a.b"}
     refused: list[dict[str, Any]] = [

@@ -227,6 +227,8 @@ def test_the_settings_of_connectors(shown, nowhere, tmp_path, group):
         "https://shop.example/api/v2/orders/{key}?format=json&topic={topic}",
         "https://shop.example/v1beta1/projects/123456789012/createOrderRequest?key={key}",
         "https://shop.example/notifications/orders-2024/_doc?api-version=2024-10-01-preview",
+        "https://shop.example/apis/v1alpha1/b2bOrders/getOrderByID/HTTPEndpoint/OrdersAPI",
+        "https://shop.example/bestell%C3%BCbersicht?name=r%C3%A9servations",
         "https://ann:${file:/run/secrets4shop}@shop.example/${file:/run/hook4shop}?sig=${env:SIG}",
     ],
 )

@@ -144,6 +144,11 @@ def _add(parser: CommandParser, name: str, text: str, run: Run) -> CommandParser
         metavar="FOLDER",
         help="a folder whose files ${file:PATH} may read",
     )
+    command.add_argument(
+        "--secret-variables",
+        metavar="PATTERN",
+        help="the names that ${env:NAME} may read; default: all, but none for REST clients",
+    )
     return command
 
 
@@ -172,6 +177,7 @@ def _setup(options: Namespace) -> Setup:
     # A class such as "shop:Orders" may be in a module beside its file.
     sys.path += [os.path.dirname(os.path.abspath(path)) for path in options.files]
     setup.secret_folders += options.secret_folder
+    setup.secret_variables = options.secret_variables or setup.secret_variables
     servers = options.bootstrap_server or setup.bootstrap_servers or servers_of(options)
     resolve = _secrets(setup).resolve
     setup.bootstrap_servers, setup.group = resolve(servers), resolve(options.group or setup.group)

@@ -11,6 +11,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
@@ -25,6 +26,7 @@ from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition, define
 from pabal.connect.config.permissions import Permissions
+from pabal.connect.config.secrets import ALL_VARIABLES, variables_of
 from pabal.connect.control import Connectors
 from pabal.connect.entries import Entry, plan
 from pabal.connect.offsets import sink_group
@@ -66,7 +68,9 @@ class Worker(Connectors):
         The modules from which REST clients may load classes and functions, besides the installed
         plugins. By default these are the program's own modules that it has imported. If you set
         any of those four arguments, the limit holds for the group's config topic too.
-    secret_folders, secret_variables, offsets_topic, timeout, **settings
+    secret_variables : str, optional
+        As for `Connectors`. Without it, REST clients can refer to no further variable.
+    secret_folders, offsets_topic, timeout, **settings
         As for `Connectors`.
 
     Examples
@@ -99,7 +103,8 @@ class Worker(Connectors):
         if not isinstance(secret_folders, str | os.PathLike):
             secret_folders = list(secret_folders)
         # A limit on secrets would be void if others could read any file, or run any code.
-        guards_secrets = bool(secret_folders) or secret_variables is not None
+        guards_secrets = bool(secret_folders) or secret_variables not in (None, ALL_VARIABLES)
+        self._shares_variables = secret_variables is not None
         self._permissions = Permissions.of(data_folders, plugin_modules, guards_secrets)
         super().__init__(
             bootstrap_servers,
@@ -248,7 +253,8 @@ class Worker(Connectors):
         from pabal.connect.rest import Editing, RestInterface
 
         self._check_open()
-        editing = Editing(self._permitted, self._store, self._given_config, self._find_class)
+        permitted = partial(self._permitted, variables_of(converters))
+        editing = Editing(permitted, self._store, self._given_config, self._find_class)
         return RestInterface(self, self.id, editing, converters)
 
     def _has_work(self) -> bool:
@@ -267,9 +273,19 @@ class Worker(Connectors):
             definition.warn_of_changes(define(name, definition.properties, {}, self._new_secrets()))
         return definition
 
-    def _permitted(self, name: str, config: Mapping[str, Any]) -> Definition:
-        """Like `_checked`, for a configuration that comes over REST."""
-        stored, imports = self._replaced(name)
+    def _permitted(self, variables: set[str], name: str, config: Mapping[str, Any]) -> Definition:
+        """Like `_checked`, for a configuration that comes over REST and may use ``variables``."""
+        replaced: Mapping[str, Any] = {}
+        if isinstance(name, str):
+            with contextlib.suppress(ConfigError, UnknownConnector):
+                replaced = self._given_config(name)
+        further = variables_of(config) - variables - variables_of(replaced)
+        if further and not self._shares_variables:
+            raise ConfigError(
+                f"this worker does not read the variable {min(further)} for others: name it in the "
+                "worker's secret_variables, or with --secret-variables"
+            )
+        stored, imports = self._kept(name, replaced)
 
         def check_import(wanted: str) -> None:
             if wanted not in imports:
@@ -280,14 +296,11 @@ class Worker(Connectors):
         definition.check_files(self._permissions, stored)
         return definition
 
-    def _replaced(self, name: str) -> tuple[Connector | None, set[str]]:
+    def _kept(self, name: str, config: Mapping[str, Any]) -> tuple[Connector | None, set[str]]:
         """The stored connector whose files and code a new one may keep, and what it imports."""
         imports: set[str] = set()
-        if self._permissions.is_explicit or not isinstance(name, str):
-            return None, imports
-        with contextlib.suppress(ConfigError, UnknownConnector):
-            config = self._given_config(name)
-            with fields.checking_imports(imports.add):
+        if config and not self._permissions.is_explicit:
+            with contextlib.suppress(ConfigError), fields.checking_imports(imports.add):
                 return define(name, config, {}, self._new_secrets()).connector, imports
         return None, imports
 

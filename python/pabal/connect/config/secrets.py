@@ -16,6 +16,7 @@ from pabal._base.properties import read_properties, read_text
 from pabal.connect.api import ConfigError
 
 HIDDEN = "[hidden]"
+ALL_VARIABLES = ".*"
 
 _REFERENCE = re.compile(r"\$\{(\w+):([^{}]*)\}")
 # What may stand beside the references in a secret setting without being secret itself.
@@ -46,8 +47,12 @@ _WEB_URL = re.compile(
 _URL_PART = re.compile(rf"{_REFERENCE.pattern}|(?P<name>[?&;#][\w.-]+=)?(?P<text>[^/?&;#$]+)")
 _SECRET_PARAMETER = re.compile(r"[\W_](?:key|sig|code|auth|pass|hmac|jwt)=$", re.IGNORECASE)
 _PLACEHOLDER = re.compile(r"\{\w+\}")
-# What names are made of, unlike tokens: something short, a number, or words such as newOrders2.
-_PLAIN = re.compile(r".{0,7}|\d+|[A-Z]{1,12}|[A-Z]?[a-z]{2,19}(?:[A-Z][a-z]{1,19})*\d{0,4}")
+# What names are made of, unlike tokens: something short, a number, a version, or words such as
+# newOrders2 and getOrderByID. Tokens have no letters beyond ASCII.
+_PLAIN = re.compile(
+    r".{0,7}|\d+|v\d+(?:alpha|beta)\d*|[A-Z]{1,12}|.*[^\x00-\x7f].*"
+    r"|(?:[A-Z]{0,5}[a-z]{2,19}|[a-z]2[a-z])(?:[A-Z][a-z]{1,19})*(?:[A-Z]{2,4}|\d{0,4})"
+)
 # Shorter secrets are hidden only as whole words, or a port of 1 would garble every number.
 _SHORT = 10
 
@@ -55,6 +60,18 @@ _SHORT = 10
 def has_reference(value: object) -> bool:
     """Return whether a setting contains a reference such as ``${env:NAME}``."""
     return bool(_mapped(value, lambda text: _REFERENCE.sub("", text)) is not value)
+
+
+def variables_of(settings: Mapping[str, Any]) -> set[str]:
+    """Return the environment variables that settings refer to."""
+    names: set[str] = set()
+
+    def note(text: str) -> str:
+        names.update(name for provider, name in _REFERENCE.findall(text) if provider == "env")
+        return text
+
+    _mapped(settings, note)
+    return names
 
 
 class Secrets:

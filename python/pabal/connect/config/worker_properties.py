@@ -13,6 +13,7 @@ from pabal._client.client_config import ADMIN, CONSUMER, PRODUCER, SECURITY
 from pabal._client.client_security import uses_kerberos
 from pabal.connect.api import ConfigError
 from pabal.connect.config.kafka_config import KafkaConnectConfig, comma_separated
+from pabal.connect.config.secrets import ALL_VARIABLES
 from pabal.http.properties import PROTECTING, has_https_listener, server_settings
 from pabal.settings import ClientSettings, Setting, table_of
 
@@ -118,10 +119,10 @@ def _allowed_variables(properties: Mapping[str, str]) -> str:
     """The provider may have any name in Kafka Connect, while here it is always env."""
     key = "config.providers.*.param.allowlist.pattern"
     patterns = [text.strip() for name, text in properties.items() if fnmatchcase(name, key)]
-    providers = comma_separated(properties.get("config.providers", "env"))
+    providers = comma_separated(properties.get("config.providers", ""))
     classes = [properties.get(f"config.providers.{name}.class", "") for name in providers]
-    if not patterns and "env" not in providers and "EnvVar" not in "".join(classes):
-        patterns = [""]  # Kafka Connect would read no variable.
+    if not patterns and "config.providers" in properties:  # Kafka Connect would read all, or none.
+        patterns = [ALL_VARIABLES if "env" in providers or "EnvVar" in "".join(classes) else ""]
     return "|".join(pattern or "(?!)" for pattern in patterns)  # An empty one allows nothing.
 
 
