@@ -113,6 +113,7 @@ def test_the_settings_of_ports_and_stores(cluster, shown, nowhere, tmp_path):
     for url in (f"http://ann:{MARK}@{nowhere}", f"ann:{MARK}@{nowhere}", f"http://a:/{MARK}@b"):
         shown.by("registry", lambda url: RegistryClient(url).request("GET", "/subjects"), url)
         shown.by("registry", RegistryClient, url)
+    shown.by("proxy", cluster.console, public_url=f"https://ann:{MARK}@{nowhere}/")
     keys = {"access_key_id": "a", "secret_access_key": MARK, "region": "r"}
     for path, endpoint in (
         (f"s3://a:{MARK}@bucket/shop", f"http://{nowhere}"),
@@ -165,6 +166,7 @@ def connectors(nowhere):
     yield {**http, "headers": f"X-Shop: {MARK}"}
     avro = {**http, "value_converter": "avro", "registry": f"http://{nowhere}"}
     yield {**avro, "registry": f"http://ann:{MARK}@{nowhere}"}
+    yield {**avro, "registry": f"ann:{MARK}@{nowhere}"}
     yield {**avro, "registry_token": MARK}
     yield {**avro, "registry_username": "ann", "registry_password": MARK}
     for kind, dsn in (
@@ -186,9 +188,21 @@ def connectors(nowhere):
     yield {**s3, "secret_access_key": MARK}
     yield {**s3, "endpoint": f"http://a:{MARK}@{nowhere}"}
     yield {**s3, "path": f"s3://a:{MARK}@bucket/a"}
-    for name in ("token", "credential", "s3.secret-access-key", "header.X-Api-Key"):
+    for name in (
+        "token",
+        "credential",
+        "s3.secret-access-key",
+        "header.X-Api-Key",
+        "header.Cookie",
+    ):
         catalog = {"type": "rest", "uri": f"http://{nowhere}", name: MARK}
         yield {"class": "iceberg", "table": "a.b", "catalog": catalog, **sink}
+    yield {
+        "connector.class": "JdbcSourceConnector",
+        "connection.url": f"jdbc:oracle:thin:ann/{MARK}@{nowhere}/shop",
+        "table.whitelist": "cups",
+        "mode": "bulk",
+    }
     yield {
         "connector.class": "JdbcSinkConnector",
         "connection.url": f"jdbc:postgresql://{nowhere}/shop?user=ann&password={MARK}",
@@ -229,6 +243,8 @@ def test_the_settings_of_connectors(shown, nowhere, tmp_path, group):
         "https://shop.example/notifications/orders-2024/_doc?api-version=2024-10-01-preview",
         "https://shop.example/apis/v1alpha1/b2bOrders/getOrderByID/HTTPEndpoint/OrdersAPI",
         "https://shop.example/bestell%C3%BCbersicht?name=r%C3%A9servations",
+        "https://shop.example:8443/users/ann@shop.example?country_code=DE&sort_key=id",
+        "jdbc:oracle:thin:@shop.example:1521/shop",
         "https://ann:${file:/run/secrets4shop}@shop.example/${file:/run/hook4shop}?sig=${env:SIG}",
     ],
 )

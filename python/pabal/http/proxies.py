@@ -33,8 +33,9 @@ def public_url_of(template: str, port: int) -> PublicUrl:
     """
     found = _URL.fullmatch(template.replace("{port}", str(port)))
     if not found or not any(found.groups()):
+        shown = re.sub(r"(?s)//.*@", "//…@", template)  # A password may stand there.
         raise ValueError(
-            f"invalid public URL {template!r}: expected one like https://example.org/kafka/"
+            f"invalid public URL {shown!r}: expected one like https://example.org/kafka/"
         )
     scheme, host, outer_port = (one.lower() for one in found.groups("")[:3])
     origin = scheme and f"{scheme}://{host}{outer_port.removesuffix(_USUAL_PORTS[scheme])}"

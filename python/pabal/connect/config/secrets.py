@@ -23,7 +23,8 @@ _REFERENCE = re.compile(r"\$\{(\w+):([^{}]*)\}")
 _FRAME = re.compile(r"(?:(?:Bearer|Basic|Token) )?[\s:'\"]*")
 _SECRET_WORD = (
     r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|signature"
-    r"|user\.info|jaas.config|(?:api|access|account|private|secret).?key)"
+    r"|cookie|user\.info|jaas.config"
+    r"|(?:api|access|account|private|secret|sas|master|keystore).?key)"
 )
 _SECRET_NAME = re.compile(rf"{_SECRET_WORD}$", re.IGNORECASE)
 # Up to the next "name=", in case a password with spaces lacks its quotes.
@@ -33,19 +34,20 @@ _PASSWORDS = [
     re.compile(pattern, re.IGNORECASE)
     for pattern in (
         rf"([?&][\w.-]*{_SECRET_WORD}=)([^&\s]+)",
-        r"(://(?:\$\{[^{}]*\}|(?!\$\{)[^\s:/])*:)(.+)(?=@)",
+        r"(://(?:\$\{[^{}]*\}|(?!\$\{)[^\s:/])*:)(?!\d{1,5}[/?])(.+)(?=@)",
         rf"((?<![?&\w.-])[\w.-]*{_SECRET_WORD}\s*=\s*)('(?:\\.|[^'\\])*'|{_UNQUOTED})",
         r"((?:authorization|api.?key)\s*:\s*)([^|,\n]+)",
     )
 ]
-# A dsn without a scheme: Oracle's USER/PASSWORD@HOST, or USER:PASSWORD@HOST.
-_LOGIN = re.compile(r"^([\w.-]+[:/])(?!//)(.+)(?=@)")
+# An address without a scheme: Oracle's USER/PASSWORD@HOST, or USER:PASSWORD@HOST.
+_ADDRESS_NAME = re.compile(r"(?:dsn|ur[il]|registry)$")
+_LOGIN = re.compile(r"^((?:jdbc:oracle:\w+:|(?!jdbc:))[\w.-]+[:/])(?!//)(.+)(?=@)")
 # A webhook's secret is any part of its URL but the host: a user, a folder or a value of the query.
 _WEB_URL = re.compile(
     r"(https?://)([^\s/?#@:]+(?=@))?((?:\$\{[^{}]*\}|[^\s/?#])*)(\S*)", re.IGNORECASE
 )
 _URL_PART = re.compile(rf"{_REFERENCE.pattern}|(?P<name>[?&;#][\w.-]+=)?(?P<text>[^/?&;#$]+)")
-_SECRET_PARAMETER = re.compile(r"[\W_](?:key|sig|code|auth|pass|hmac|jwt)=$", re.IGNORECASE)
+_SECRET_PARAMETER = re.compile(r"(?:^.(?:key|code)|[\W_](?:sig|auth|pass|hmac|jwt))=$", re.I)
 _PLACEHOLDER = re.compile(r"\{\w+\}")
 # What names are made of, unlike tokens: something short, a number, a version, or words such as
 # newOrders2 and getOrderByID. Tokens have no letters beyond ASCII.
@@ -107,7 +109,7 @@ class Secrets:
             if name in names or _SECRET_NAME.search(str(name)):
                 is_number = type(value) in (int, float)
                 concealed[name] = _mapped(str(value) if is_number else value, self._hide)
-            elif name == "dsn" and isinstance(value, str):
+            elif _ADDRESS_NAME.search(str(name)) and isinstance(value, str):
                 text = _LOGIN.sub(lambda match: match[1] + self._hide(match[2]), value)
                 concealed[name] = self._hide_passwords(text)
             elif isinstance(value, Mapping):
