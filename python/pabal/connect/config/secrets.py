@@ -29,12 +29,14 @@ _SECRET_WORD = (
 _SECRET_NAME = re.compile(rf"{_SECRET_WORD}$", re.IGNORECASE)
 # Up to the next "name=", in case a password with spaces lacks its quotes.
 _UNQUOTED = r"(?:\\.|\S)+(?: +[^\s=]+(?!\S| *=))*"
+# What follows such a port is a path or a query, even if it has an @.
+_WEB_PORT = r"(?:(?<=http)|(?<=https))://[^\s:/]+:\d{1,5}[/?]"
 # Passwords within a text: in a URL's query, before its host, in a connection string, in a header.
 _PASSWORDS = [
     re.compile(pattern, re.IGNORECASE)
     for pattern in (
         rf"([?&][\w.-]*{_SECRET_WORD}=)([^&\s]+)",
-        r"(://(?:\$\{[^{}]*\}|(?!\$\{)[^\s:/])*:)(?!\d{1,5}[/?])(.+)(?=@)",
+        rf"(?!{_WEB_PORT})(://(?:\$\{{[^{{}}]*\}}|(?!\$\{{)[^\s:/])*:)(.+)(?=@)",
         rf"((?<![?&\w.-])[\w.-]*{_SECRET_WORD}\s*=\s*)('(?:\\.|[^'\\])*'|{_UNQUOTED})",
         r"((?:authorization|api.?key)\s*:\s*)([^|,\n]+)",
     )
