@@ -7,10 +7,18 @@ import pytest
 
 import pabal
 from pabal.command.cli import main
+from pabal.connect import LinesSource
 from pabal.errors import PolicyViolationError
+from pabal.registry_client import RegistryClient
 from pabal.streams import col
 
-OWN = ["__consumer_offsets", "_schemas", "connect-shop-offsets", "notes-program"]
+OWN = [
+    "__consumer_offsets",
+    "_schemas",
+    "connect-shop-offsets",
+    "connect-shop-tasks",
+    "notes-program",
+]
 CALLS = {
     "clear": lambda cluster, name, **force: cluster.topic(name).clear(**force),
     "grow": lambda cluster, name, **force: cluster.topic(name).add_partitions(99, **force),
@@ -36,7 +44,7 @@ class Note:
 def cluster():
     with pabal.Cluster() as cluster:
         cluster.create_topic("orders").write([{"text": "tea"}])
-        for name in ("_schemas", "connect-shop-offsets"):
+        for name in ("_schemas", "connect-shop-offsets", "connect-shop-tasks"):
             cluster.create_topic(name).write(["state"])
         notes = pabal.Streams("notes")
         notes.stream("orders", Note).group_by("text").agg(n=col("text").count()).table("counts")
@@ -99,3 +107,21 @@ def test_force_does_it(cluster, way):
 def test_a_similar_name_is_the_users(cluster, name):
     cluster.create_topic(name).delete()
     assert name not in cluster.topics()
+
+
+def test_a_topic_with_a_chosen_name_is_known_by_its_records(tmp_path):
+    (tmp_path / "lines.txt").write_text("tea\n")
+    with pabal.Cluster() as cluster:
+        with cluster.registry(topic="shapes") as registry:
+            RegistryClient(registry.url).register("orders-value", '"string"')
+        cluster.create_topic("places", 25, compact=True)
+        with cluster.worker(offsets_topic="places") as worker:
+            worker.create("lines", LinesSource(tmp_path / "lines.txt", topic="lines"))
+            cluster.wait_until(lambda: len(cluster.topic("places").read().values) > 0)
+        for name in ("shapes", "places"):
+            for call in CALLS.values():
+                with pytest.raises(PolicyViolationError, match=f"{name}: this internal topic"):
+                    call(cluster, name)
+        with cluster.producer() as producer:
+            producer.send(cluster.create_topic("users", compact=True).name, b"ann", key=b'["a",1]')
+        cluster.delete_topic("users")

@@ -126,7 +126,8 @@ class Supervisor:
         needed = max((task.slot + 1 for entry in entries for task in entry.tasks), default=0)
         if needed > self._slot_count:
             with contextlib.suppress(InvalidPartitionsError):  # It has enough already.
-                self._storage.clients.admin.create_partitions(self._storage.tasks_topic, needed)
+                admin = self._storage.clients.admin
+                admin.create_partitions(self._storage.tasks_topic, needed, force=True)
             self._slot_count = needed
 
     def _wanted(self) -> dict[str, tuple[str, int, Entry]]:
