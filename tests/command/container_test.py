@@ -172,8 +172,8 @@ def test_values_have_the_escapes_of_a_properties_file(written, read):
 
 def test_ignored_variables_are_named_without_their_values():
     names = ["CONFLUENT_LICENSE", "KAFKA_CLUSTER_ID", "KAFKA_NUM_IO_THREADS", "KAFKA_OPTS"]
-    setup = setup_from(dict.fromkeys([*names, "KAFKA_SUPER_USER", "HOME"], SECRET), {})
-    misspelled = "ignoring KAFKA_SUPER_USER; did you mean 'super.users'?"
+    setup = setup_from(dict.fromkeys([*names, "KAFKA_SOCKET_REQUEST_MAX_BYTE", "HOME"], SECRET), {})
+    misspelled = "ignoring KAFKA_SOCKET_REQUEST_MAX_BYTE; did you mean 'socket.request.max.bytes'?"
     assert setup.warnings == [*(f"ignoring {name}" for name in names), misspelled]
     assert SECRET not in repr(setup)
 
@@ -301,10 +301,11 @@ def test_of_the_brokers_0_and_1_only_one_founds_a_cluster(tmp_path):
         ("KAFKA_RETENTION_MS", "KAFKA_LOG_RETENTION_MS", True),
         ("KAFKA_CLEANUP_POLICY", "KAFKA_LOG_CLEANUP_POLICY", True),
         ("KAFKA_MIN_INSYNC_REPLICA", "KAFKA_MIN_INSYNC_REPLICAS", False),
+        ("KAFKA_SUPER_USER", "KAFKA_SUPER_USERS", False),
         ("KAFKA_METADATA_LOG_DIRS", "KAFKA_METADATA_LOG_DIR", False),
     ],
 )
-def test_a_slip_that_could_lose_records_is_refused(tmp_path, variable, meant, stops_old_node):
+def test_a_slip_about_records_or_access_is_refused(tmp_path, variable, meant, stops_old_node):
     variables = KRAFT | {"KAFKA_LOG_DIRS": str(tmp_path), variable: "2"}
     with pytest.raises(PabalError, match=f"{variable} is not a setting.*write {meant},"):
         properties_of(variables)

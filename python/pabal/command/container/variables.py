@@ -47,7 +47,6 @@ _RESTRICTIONS = (
     "ssl.truststore.location",
 )
 _ABOUT_RETENTION = re.compile("retention|cleanup|compaction")
-_ABOUT_COPIES = re.compile(r"replication|insync|isr|unclean|flush|quorum|rack|\.dir")
 _MECHANISMS = ("plain", "scram-sha-256", "scram-sha-512", "oauthbearer", "gssapi")
 
 
@@ -105,9 +104,9 @@ def translate(
 
 
 def refuse_slip(variable: str, value: str, properties: Mapping[str, str], *, is_new: bool) -> None:
-    """Refuse an unused variable that was meant to keep records.
+    """Refuse an unused variable that is nearly a setting about retention.
 
-    A slip about replicas or folders stops only a node that ``is_new``.
+    A slip about access, replicas or folders stops only a node that ``is_new``.
     """
     meant = _core.meant_setting(property_name(variable))
     if meant not in BROKER:
@@ -116,9 +115,9 @@ def refuse_slip(variable: str, value: str, properties: Mapping[str, str], *, is_
     actual = properties.get(meant, ",".join(default) if isinstance(default, list) else str(default))
     if value.strip() in ("", actual):
         return
-    if _ABOUT_RETENTION.search(meant) or (is_new and _ABOUT_COPIES.search(meant)):
+    if is_new or _ABOUT_RETENTION.search(meant):
         raise PabalError(
-            f"{variable} is not a setting, and ignoring it could lose records: "
+            f"{variable} is not a setting, and would be ignored: "
             f"write KAFKA_{meant.upper().replace('.', '_')}, or remove it"
         )
 
