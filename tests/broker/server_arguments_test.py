@@ -120,3 +120,10 @@ def test_wrong_arguments(arguments: list[str], message: str, file: Path) -> None
 def test_an_error_names_the_file_and_the_line(file: Path) -> None:
     file.write_bytes(b"# Windows\r\n\r\nlog.dirs=C:\\users\r\n")
     assert f"{file}: line 3: log.dirs has a malformed \\uXXXX escape" in refusal(file)
+
+
+def test_a_unit_file_cannot_ask_to_format_at_each_start(file: Path, tmp_path: Path) -> None:
+    command = [Path(sys.executable).with_name("pabal-server"), file, "--format-at-start"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert (done.returncode, list(tmp_path.iterdir())) == (2, [file])
+    assert "run --format once" in done.stderr

@@ -56,6 +56,9 @@ def _check_loading(program: Path) -> None:
 
 def run_server() -> NoReturn:
     """Replace this process with ``pabal-server``, with the same arguments."""
+    if FORMAT_AT_START in sys.argv:  # In a unit file, it would found a cluster on a missing disk.
+        print(f"pabal-server: run --format once, instead of {FORMAT_AT_START}", file=sys.stderr)
+        sys.exit(2)
     _become("pabal-server")
 
 
