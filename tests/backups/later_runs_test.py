@@ -151,6 +151,8 @@ def test_deleted_records_leave_with_their_last_backup(shop, folder):
     assert backups.prune(older_than="1h") == []
     with pytest.raises(TypeError, match='"3d"'):
         backups.prune(older_than=3)
+    with pytest.raises(TypeError, match='"3d"'):
+        backups.prune(older_than="3")
     assert backups.prune(keep=1, dry_run=True) == backups.prune(older_than="0s") == [1]
     assert [path.name for path in (folder / "data").iterdir()] == ["notes.txt"]
 

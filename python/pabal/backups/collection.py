@@ -146,7 +146,7 @@ class Backups:
         """
         if keep is None and older_than is None:
             raise ValueError("say which backups stay: keep a number, or prune older than an age")
-        if isinstance(older_than, int | float):
+        if isinstance(older_than, int | float) or str(older_than).isdecimal():
             raise TypeError(f'older_than needs a unit, as in "{older_than}d"')
         repository = repository_at(self)
         numbers = repository.existing()
