@@ -207,6 +207,13 @@ def test_a_data_folder_has_the_same_limits_in_python_and_the_shell(
     assert run(f"config get topic orders retention.ms -b {address}") == "3600000\n"
 
 
+def test_a_retention_replaces_an_earlier_one_in_another_unit(run: Run) -> None:
+    run("cluster up --port 0 -c log.retention.ms=60000 --topic orders")
+    run("cluster down")
+    address = run("cluster up -c log.retention.hours=-1").split()[-1]
+    assert run(f"config get topic orders retention.ms -b {address}") == "-1\n"
+
+
 def test_deleting_takes_the_log_dirs_but_not_the_users_files(
     run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

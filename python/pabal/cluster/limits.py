@@ -11,7 +11,7 @@ from pathlib import Path
 from pabal._base.private import write_private
 from pabal._base.properties import properties_text, read_properties
 
-__all__ = ["Limits"]
+__all__ = ["Limits", "updated"]
 
 _RETENTION_TIMES = {"log.retention.ms", "log.retention.minutes", "log.retention.hours"}
 _REMEMBERED = _RETENTION_TIMES | {
@@ -56,15 +56,25 @@ class Limits:
         self._path = directory / "pabal-limits.properties"
         self._stored = read_properties(self._path) if self._path.exists() else None
         earlier = _limits_in(defaults if self._stored is None else self._stored)
-        if given.keys() & _RETENTION_TIMES:  # Otherwise, the smallest unit would win.
-            earlier = {name: earlier[name] for name in earlier if name not in _RETENTION_TIMES}
-        self._limits = earlier | _limits_in(given)
+        self._limits = updated(earlier, _limits_in(given))
         self.properties = {**defaults, **self._limits, **given}
 
     def save(self) -> None:
         """Write the file. Call it once the brokers have accepted the properties."""
         if self._limits != self._stored:
             write_private(self._path, properties_text(self._limits))
+
+
+def updated(properties: Mapping[str, str], changes: Mapping[str, str]) -> dict[str, str]:
+    """Apply changes. A new retention time replaces the others, or the smallest unit would win.
+
+    Examples
+    --------
+    >>> updated({"log.retention.ms": "1000"}, {"log.retention.hours": "-1"})
+    {'log.retention.hours': '-1'}
+    """
+    replaced = _RETENTION_TIMES if changes.keys() & _RETENTION_TIMES else set()
+    return {name: properties[name] for name in properties if name not in replaced} | dict(changes)
 
 
 def _limits_in(properties: Mapping[str, str]) -> dict[str, str]:

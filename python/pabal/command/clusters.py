@@ -240,6 +240,8 @@ def _assign_racks(cluster: BackgroundCluster, names: str) -> None:
 
 def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[str, str]) -> None:
     """Apply the options of ``up`` to a cluster that exists, as far as that is possible."""
+    from pabal.cluster.limits import updated
+
     name, brokers = cluster.name, len(cluster.brokers)
     if options.brokers not in (None, brokers):
         raise PabalError(
@@ -262,13 +264,13 @@ def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[st
             f"cluster {name} exists with other users or without TLS: --user and --tls can only "
             "be set for a new cluster"
         )
-    if config.items() - cluster.config.items():
+    if (config := updated(cluster.config, config)) != cluster.config:
         if any(broker.is_running for broker in cluster.brokers):
             raise PabalError(
                 f"cluster {name} is running with other settings: to change them, first run "
                 f"pabal cluster down {name}"
             )
-        cluster.config.update(config)
+        cluster.config = config
 
 
 def _status(options: Namespace) -> int:
