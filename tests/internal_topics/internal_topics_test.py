@@ -142,7 +142,7 @@ def test_a_recreated_topic_is_read_from_its_start(
     assert "was deleted and created again" in caplog.text
 
 
-def test_topics_that_would_lose_state_grow_or_are_reported(
+def test_topics_grow_and_may_have_a_policy_that_deletes_nothing(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     with pabal.Cluster(brokers=3, config=QUICK_BROKERS) as cluster:
@@ -155,10 +155,17 @@ def test_topics_that_would_lose_state_grow_or_are_reported(
         counting_program("shop").start(cluster, state_dir=tmp_path).stop()
         for name in ("_schemas", "offsets"):
             cluster.wait_until(lambda name=name: cluster.topic(name).replication_factor == 3)
-    assert [text.partition(", so ")[0] for text in caplog.messages if ", so " in text] == [
-        "topic offsets has cleanup.policy=delete",
-        "topic shop-program has cleanup.policy=compact,delete",
-    ]
+    assert not [text for text in caplog.messages if ", so " in text]
+
+
+def test_a_program_refuses_a_topic_whose_state_would_expire(tmp_path: Path) -> None:
+    with pabal.Cluster(config=QUICK_BROKERS) as cluster, cluster.admin() as admin:
+        cluster.create_topic("drinks")
+        counting_program("shop").start(cluster, state_dir=tmp_path).stop()
+        store = next(name for name in cluster.topics() if name.endswith("-changelog"))
+        admin.alter_configs("topic", store, {"cleanup.policy": "delete", "retention.ms": 1 << 30})
+        with pytest.raises(errors.PabalError, match=f"topic {store} cleanup.policy=compact"):
+            counting_program("shop").start(cluster, state_dir=tmp_path)
 
 
 def test_topics_get_three_replicas_while_a_broker_is_down(tmp_path: Path) -> None:

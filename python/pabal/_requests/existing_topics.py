@@ -17,7 +17,7 @@ from pabal._requests.client import Client
 from pabal._requests.sending import attempts
 from pabal.descriptions import TopicDescription
 
-__all__ = ["check_keeps", "check_retention", "create"]
+__all__ = ["check_keeps", "check_retention", "create", "keeping_less"]
 
 _POLICY = "cleanup.policy"
 # The limits that apply with each cleanup policy. A higher value keeps more, and -1 keeps all.
@@ -103,7 +103,7 @@ def check_keeps(
     except errors.TopicAuthorizationFailedError as error:
         _log.info("topic %s exists, and its settings cannot be compared: %s", topic.name, error)
         actual = dict(config)
-    less = [f"{one}={actual[one]}, not {config[one]}" for one in _keeping_less(actual, config)]
+    less = [f"{one}={actual[one]}, not {config[one]}" for one in keeping_less(actual, config)]
     if (count := min(len(one.replicas) for one in topic.partitions)) < replication_factor:
         less.append(f"{counted(count, 'replica')}, not {replication_factor}")
     if less:
@@ -114,7 +114,7 @@ def check_keeps(
     return actual
 
 
-def _keeping_less(actual: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[str]:
+def keeping_less(actual: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[str]:
     """Yield the wanted settings under which a topic would keep more than it does."""
     policies = set(list_items(actual.get(_POLICY, "")))
     unwanted = policies - set(list_items(wanted[_POLICY])) if _POLICY in wanted else set()

@@ -13,7 +13,6 @@ from pabal.connect.api import Part
 from pabal.connect.entries import Entry, entries_in, records_of
 from pabal.connect.offsets import OwnedPart, compact_json, source_offset
 from pabal.connect.status import TaskStatus
-from pabal.errors import PabalError
 from pabal.internal_topics.clients import Clients
 from pabal.internal_topics.table import Table, Values, Writes, latest_values
 from pabal.producer import Producer
@@ -53,20 +52,9 @@ class Storage:
     def create(self) -> None:
         """Create the topics that are missing, and read the configurations."""
         for table in self._tables:
-            cleaning = table.prepare(_TOPIC_CONFIG, writer=self._configs.topic)
-            if "delete" in cleaning.get("cleanup.policy", "") and table is not self._states:
-                self._refuse_expiry(table.topic)
+            table.prepare(_TOPIC_CONFIG, writer=self._configs.topic)
         self._was_found = True
         self.entries()
-
-    def _refuse_expiry(self, topic: str) -> None:
-        """Without its offsets, a source would send everything again."""
-        settings = self.clients.admin.describe_configs("topic", topic)
-        if any(int(settings[name].value or 0) >= 0 for name in ("retention.ms", "retention.bytes")):
-            raise PabalError(
-                f"topic {topic} deletes old records, so the worker would forget its connectors or "
-                f"their offsets: run pabal config set topic {topic} cleanup.policy=compact"
-            )
 
     def close(self) -> None:
         """Close the clients."""

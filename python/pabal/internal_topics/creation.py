@@ -18,7 +18,7 @@ from pabal.admin import client_of
 from pabal.descriptions import BrokerNode, TopicDescription
 from pabal.internal_topics.clients import Clients
 
-_CLEANING = ("cleanup.policy", "delete.retention.ms")
+_CLEANING = ("cleanup.policy", "delete.retention.ms", "retention.ms", "retention.bytes")
 
 _log = logging.getLogger("pabal")
 
@@ -89,10 +89,10 @@ def _completed(
 def check(
     clients: Clients, name: str, config: Mapping[str, object], replicas: int | None = None
 ) -> dict[str, str]:
-    """Let a topic `grow`, and warn if it has another ``cleanup.policy`` than ``config``.
+    """Let a topic `grow`, and refuse it if it removes records that ``config`` would keep.
 
     If ``config`` has a policy and the user may read the topic's settings, returns its
-    ``cleanup.policy`` and ``delete.retention.ms``.
+    ``cleanup.policy`` and its limits.
     """
     grow(clients, name, replicas)
     if (policy := config.get("cleanup.policy")) is None:
@@ -112,10 +112,10 @@ def check(
     except errors.TopicAuthorizationFailedError as error:
         _log.warning("cannot check that topic %s has cleanup.policy=%s: %s", name, policy, error)
         return {}
-    if (actual := settings["cleanup.policy"]) not in (policy, ""):
-        _log.warning(
-            "topic %s has cleanup.policy=%s, so the brokers will delete records that are still "
-            "needed: set cleanup.policy=%s",
-            *(name, actual, policy),
+    if any(_requests.existing_topics.keeping_less(settings, {"cleanup.policy": str(policy)})):
+        raise errors.PabalError(
+            f"topic {name} has cleanup.policy={settings['cleanup.policy']}, so the brokers would "
+            f"delete records that are still needed: run pabal config set topic {name} "
+            f"cleanup.policy={policy}"
         )
     return settings
