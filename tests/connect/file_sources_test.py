@@ -319,18 +319,63 @@ def test_a_file_waits_at_a_doubtful_row_and_goes_on_there(path, rest, cause, set
     assert ids(mended) == [2, 3]
 
 
-def test_an_open_last_row_waits_longer_unless_the_end_is_awaited(path: Path, monkeypatch) -> None:
+def poller(source):
+    """Return a function that reads once, as a running task does, and gives the new rows."""
+    offset = None
+
+    def poll():
+        nonlocal offset
+        values = []
+        for item in source.read(offset):
+            offset = item.offset
+            values += item.values if isinstance(item, SourceBatch) else []
+        return [json.loads(value)["cents"] for value in values]
+
+    return poll
+
+
+@pytest.fixture
+def settled(monkeypatch):
     monkeypatch.setattr("pabal.connect.sources.text_files._SETTLE_SECONDS", 0)
-    monkeypatch.setattr("pabal.connect.sources.text_files._OPEN_LINE_SECONDS", 3600)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_a_running_source_holds_back_an_open_last_row(path: Path, settled, encoding) -> None:
+    path.write_text("id,cents\n1,900\n2,12", encoding)
+    poll = poller(source := Reader(CsvSource(path, "orders", encoding=encoding)).instance())
+    assert (poll(), poll()) == ([900], [])
+    assert "held back" in source.status()["problems"][path.name]
+    append(path, "50\n".encode(encoding))
+    assert poll() == [1250]
+    assert "problems" not in source.status()
+
+
+def test_an_open_last_row_is_sent_once_if_the_end_is_awaited(path: Path, settled) -> None:
     path.write_text("id,cents\n1,900\n2,12")
-    source = Reader(CsvSource(path, "orders")).instance()
-
-    def count() -> int:
-        return sum(len(item.values) for item in source.read(None) if isinstance(item, SourceBatch))
-
-    assert count() == 0
+    poll = poller(source := Reader(CsvSource(path, "orders")).instance())
+    assert poll() == [900]
     source.end()
-    assert count() == 2
+    assert poll() == [12]
+    path.write_text("id;cents\r\n1;900\r\n2;12")
+    assert poll() == []
+    assert "problems" not in source.status()
+
+
+def test_a_whole_object_needs_no_line_end(path: Path, settled) -> None:
+    path.write_text('{"cents":900}\n{"cents":12')
+    poll = poller(source := Reader(JsonLinesSource(path, "orders")).instance())
+    assert poll() == [900]
+    append(path, b"50}")
+    assert poll() == [1250]
+    assert "problems" not in source.status()
+
+
+def test_waiting_for_a_worker_releases_a_held_row(pabal_worker, pabal_topic, path, settled) -> None:
+    path.write_text("id,cents\n1,900\n2,12")
+    pabal_worker.create("held", CsvSource(path, pabal_topic.name))
+    pabal_topic.wait_for(1)
+    pabal_worker.wait_until_caught_up()
+    assert sorted(row["cents"] for row in pabal_topic) == [12, 900]
 
 
 @pytest.mark.parametrize("key", [[], ["id"]])

@@ -93,11 +93,17 @@ class FollowedFile:
         self._observed = Place()
 
     def unsent(
-        self, file: BufferedIOBase, reader: LineReader, sent: Progress, is_complete: bool
+        self,
+        file: BufferedIOBase,
+        reader: LineReader,
+        sent: Progress,
+        is_complete: bool,
+        holds_open_line: bool,
     ) -> Iterator[tuple[list[tuple[int, Any]], Progress] | None]:
         """Yield batches of rows with their line numbers, each with the progress after it.
 
-        None is yielded during long work without rows.
+        None is yielded during long work without rows. ``holds_open_line`` leaves out a last row
+        without a line end, although the file has stopped changing.
         """
         has_grown = yield from starts_with(file, sent.place)
         is_known = sent.count and has_grown and (yield from self._is_observed(file, sent))
@@ -112,7 +118,7 @@ class FollowedFile:
             *place, count, digest = sent.earlier or (0, 0, 0, 0, 0)
             sent = replace(sent, place=place, count=count, digest=digest, earlier=())
         try:
-            yield from self._observe(table, reader, is_complete)
+            yield from self._observe(table, reader, is_complete and not holds_open_line)
         except READ_ERRORS as error:
             fault = error  # The rows before it are sent.
         self.is_pending = reader.has_rest or reader.place > self._observed

@@ -21,7 +21,7 @@ from typing import Any, ClassVar
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, since_1970
-from pabal._base.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
+from pabal._base.text_lines import READ_ERRORS, LineReader, UnreadableText, check_encoding, unpacked
 from pabal.connect.api import ConfigError, Offset, Part, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.sources.followed_file import (
     FollowedFile,
@@ -44,7 +44,10 @@ _MAX_FILES = 2000  # The offset has to fit into a record.
 _GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
 _RETRY_SECONDS = 30.0
 _SETTLE_SECONDS = 2.0
-_OPEN_LINE_SECONDS = 10.0  # A writer with a buffer pauses in the middle of a row.
+_HELD_BACK = (
+    "the last row has no line end, and is held back in case its writer goes on: end the line, or "
+    "set settle_seconds"
+)
 _SPREADSHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods", ".numbers")
 _HIDDEN = (".", "~$")  # Such as lock files.
 
@@ -74,6 +77,7 @@ class _FileSource(PollingSource[FilesOffset]):
 
     poll_interval = 0.2
     _suffixes: ClassVar[tuple[str, ...]]
+    _row_ends: ClassVar[tuple[bytes, ...]] = (b"\n", b"\r")
 
     @abstractmethod
     def _rows_of(self, reader: LineReader) -> FileRows:
@@ -266,13 +270,16 @@ class _FileSource(PollingSource[FilesOffset]):
         is_growing = bool(watch.stamp) and stamp != watch.stamp
         if stamp != watch.stamp:
             watch.stamp, watch.changed_at, watch.failed_at = stamp, now, -math.inf
-        if now < watch.failed_at + _RETRY_SECONDS:
+        # A writer with a buffer may pause within a row for any time, so only the user can tell.
+        may_hold = self.settle_seconds is None and self._awaited_at <= self._complete_at
+        is_released = self._problems.get(name) == _HELD_BACK and not may_hold
+        if now < watch.failed_at + _RETRY_SECONDS and not is_released:
             return
         age = max(since_1970() - stamp[2] / 1e9, now - watch.changed_at)
-        is_complete = age >= self._settling(path)
+        is_complete = age >= self._settling
         self._problems.pop(name, None)
         try:
-            yield from self._send(path, watch, is_complete)
+            yield from self._send(path, watch, is_complete, may_hold and self._is_open(path))
             if watch.file.is_pending and not is_complete and not is_growing:
                 raise Unsettled
         except (Unsettled, FileNotFoundError):
@@ -284,14 +291,18 @@ class _FileSource(PollingSource[FilesOffset]):
             else:
                 unfinished.append(name)
 
-    def _settling(self, path: Path) -> float:
-        """Return for how many seconds a file must be unchanged to count as complete."""
-        if self.settle_seconds is not None:
-            return self.settle_seconds
-        is_awaited = self._awaited_at > self._complete_at
-        return _SETTLE_SECONDS if is_awaited or _ends_its_line(path) else _OPEN_LINE_SECONDS
+    @property
+    def _settling(self) -> float:
+        """For how many seconds a file must be unchanged to count as complete."""
+        return _SETTLE_SECONDS if self.settle_seconds is None else self.settle_seconds
 
-    def _send(self, path: Path, watch: _Watch, is_complete: bool) -> _Items:
+    def _is_open(self, path: Path) -> bool:
+        """Return whether a file may end within a row. One that is compressed marks its own end."""
+        with path.open("rb") as file:
+            file.seek(max(0, file.seek(0, os.SEEK_END) - 4))
+            return path.suffix != ".gz" and not file.read().rstrip(b"\0").endswith(self._row_ends)
+
+    def _send(self, path: Path, watch: _Watch, is_complete: bool, is_open: bool) -> _Items:
         name, started_at = path.name, monotonic()
         if name not in self._offset["files"] and len(self._offset["files"]) >= _MAX_FILES:
             raise OSError(f"a source follows {_MAX_FILES} files: move some that were sent away")
@@ -300,7 +311,7 @@ class _FileSource(PollingSource[FilesOffset]):
                 raise Unsettled
             file, progress = unpacked(raw), self._progress(name)
             reader = LineReader(file, self.encoding, self.max_line_bytes)
-            for step in watch.file.unsent(file, reader, progress, is_complete):
+            for step in watch.file.unsent(file, reader, progress, is_complete, is_open):
                 if is_complete and stamp != stamp_of(os.fstat(raw.fileno())):
                     raise Unsettled
                 if step is None:
@@ -310,9 +321,11 @@ class _FileSource(PollingSource[FilesOffset]):
                 assert watch.file.table
                 yield from self._records(name, watch.file.table, step[0], progress)
         if is_complete:
+            if is_open and watch.file.is_pending and progress.place[0] < stamp[1]:
+                raise UnreadableText(_HELD_BACK)
             yield Offset(self._store(name, replace(progress, stamp=stamp)))
         else:
-            watch.due_at = monotonic() + min(3 * (monotonic() - started_at), self._settling(path))
+            watch.due_at = monotonic() + min(3 * (monotonic() - started_at), self._settling)
 
     def _types_for(self, table: FileRows) -> dict[str, str]:
         """Return the types of a file's columns, which hold those of the earlier files too."""
@@ -359,13 +372,6 @@ def _shown(name: str) -> str:
     return name.encode(errors="replace").decode()
 
 
-def _ends_its_line(path: Path) -> bool:
-    with suppress(OSError), path.open("rb") as file:
-        file.seek(-4, os.SEEK_END)
-        return path.suffix == ".gz" or file.read().rstrip(b"\0").endswith((b"\n", b"\r"))
-    return True
-
-
 def _stamp(path: Path) -> list[int]:
     try:
         return stamp_of(path.stat())
@@ -400,7 +406,8 @@ class CsvSource(_FileSource, CsvFormat):
         with other bytes, the file waits under ``problems``.
     settle_seconds : float, optional
         A last row without a line end is sent once its file has not changed for this many seconds.
-        The default is 10, or 2 while a caller waits for the source to catch up.
+        The default is 2 with ``--once`` and while a caller waits for the source to catch up;
+        otherwise the row is held back, and its file is listed under ``problems``.
     max_line_bytes : int
         The maximum size of a row. The source stops reading a file at a larger row.
     delimiter : str, optional
@@ -458,6 +465,7 @@ class JsonLinesSource(_FileSource):
     """
 
     _suffixes = (".jsonl", ".ndjson", ".json")
+    _row_ends = (b"\n", b"\r", b"}")  # A cut object is not valid, and so never becomes a row.
 
     def _wider(self, old: str, new: str) -> str:
         return JsonRows.wider(old, new) or new
