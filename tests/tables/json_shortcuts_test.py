@@ -24,6 +24,7 @@ from pabal.rows.layout import layout_of
 from pabal.tables import chunks
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.row import METADATA
+from pabal.tables.topic_schemas import TopicSchemas
 from support import random_rows
 from support.random_rows import typed
 from support.seed import SEED, seeds
@@ -243,12 +244,13 @@ def test_a_model_is_dumped_once(other):
 
 @pytest.mark.parametrize(
     "names",
-    [METADATA, ("topic", *METADATA, "value"), ("_key", "_offset")],
+    [METADATA, ("topic", *METADATA, "value"), ("_topic", "_partition", "_offset")],
     ids=["frame", "dump", "sink"],
 )
-def test_a_later_row_of_a_topic_or_a_sink_gets_its_warning(names):
+def test_a_later_row_of_a_topic_or_a_sink_is_refused(names):
     rows = [{"a": 1}, dict.fromkeys(reversed(names[1:])), dict.fromkeys(names)]
-    assert len(outcome(records_by_core, rows, {})[1]) == 1
+    with pytest.raises(ValueError, match=r"index 2 .*would become values"):
+        list(chunks.chunks_of_values(rows, chunks.Recipe("orders", schemas=TopicSchemas("orders"))))
 
 
 def test_the_callers_texts_do_not_grow():

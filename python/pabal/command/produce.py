@@ -221,8 +221,7 @@ def _refuse_export(options: Namespace, names: Collection[str]) -> None:
     from pabal.tables.exports import refuse_export
 
     if not options.value_serializer:
-        has_key, setting = options.key is not None, "--value-serializer json"
-        refuse_export(options.topic, names, has_key=has_key, setting=setting)
+        refuse_export(options.topic, names, "--value-serializer json")
 
 
 def _without_dumps(values: Iterable[bytes], options: Namespace) -> Iterator[bytes]:

@@ -127,7 +127,7 @@ class Recipe:
     def check_metadata(self, names: Collection[str]) -> None:
         """Refuse a row that has the columns which reading or exporting a topic adds."""
         if self._refuses_exports:
-            refuse_export(self.topic, names, has_key=self.key is not None)
+            refuse_export(self.topic, names)
 
     def follow(self, key_format: KeyFormat) -> None:
         """Spell the keys as the topic's are, unless they have a serializer or other fields."""

@@ -10,7 +10,7 @@ __all__ = ["refuse_export"]
 
 
 def refuse_export(
-    topic: str, names: Collection[str], *, has_key: bool, setting: str = 'value_serializer="json"'
+    topic: str, names: Collection[str], setting: str = 'value_serializer="json"'
 ) -> None:
     """Raise a `ValueError` if a row with these fields is a whole record, and not just its value."""
     if "offset" not in names and "_offset" not in names:
@@ -20,11 +20,14 @@ def refuse_export(
         what = f"a topic's records, with their {', '.join(METADATA)}"
         way = "copy records with write(topic.read()), or export them with metadata=False"
     elif first == ("topic", *METADATA, "value"):
-        what = "the records that `pabal consume --json` saves"
-        way = f"restore them with `pabal produce {topic} FILE --format json`"
-    elif not has_key and {"_topic", "_partition", "_offset"} <= set(names):
+        what = "the records of a consumer, or those that `pabal consume --json` saves"
+        way = (
+            "copy records with write(topic.read()), or restore a file with "
+            f"`pabal produce {topic} FILE --format json`"
+        )
+    elif {"_topic", "_partition", "_offset"} <= set(names):
         what = "the records that a sink has saved, with columns such as _key and _offset"
-        way = 'give them their keys with key="_key", or save them with metadata=False'
+        way = "drop these columns from a frame of them, or save them with metadata=False"
     else:
         return
     raise ValueError(

@@ -312,15 +312,15 @@ def test_each_file_that_pabal_writes_loads_as_its_rows_or_is_refused(cluster, wo
         folder = tmp_path / f"{kind}-{metadata}"
         trial.run({"class": kind, "path": str(folder), **settings}, topics=[topic.name])
         (path,) = (folder / topic.name).glob("[!.]*")
-        files[path] = 'key="_key"' if metadata else None
+        files[path] = "a sink has saved" if metadata else None
     for path, words in files.items():
         copy = cluster.create_topic(next(NAMES))
         with pytest.raises(ValueError, match=words) if words else nullcontext():
-            copy.write(path, key=None if words else "id")
+            copy.write(path, key="id")
         if words == "--format json":
             command(cluster, "produce", copy.name, path, "--format", "json")
         elif words == "metadata=False":
             copy.write(path, key="key", value_serializer="json")
         elif words:
-            copy.write(path, key="_key")
+            copy.write(path, key="_key", value_serializer="json")
         assert sorted(copy.read(latest=True).keys) == sorted(CODES), path
