@@ -19,7 +19,7 @@ from pabal._base.notices import warn
 from pabal.records import Record
 from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import NULL, Columns, Type, structure_of
+from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
 from pabal.rows.inference import PLAIN, USUAL_DIGITS
 from pabal.search.decoding import Part
 from pabal.search.terms import VALUE, Term, member
@@ -66,6 +66,8 @@ class FrameReader:
     ``written`` has the headers of the handle's last write, which say what an empty frame had.
     ``where`` is an expression of Polars. It sees the chosen columns and any others that it names,
     with all their rows, since it may compare one with the others.
+
+    If it ``takes_text``, `learn` makes a field of several types text, and adds it to ``mixed``.
     """
 
     def __init__(
@@ -78,6 +80,8 @@ class FrameReader:
         where: Any = None,
     ) -> None:
         self.topic = scan.topic
+        self.takes_text = False
+        self.mixed: set[str] = set()
         self._scan = scan
         self._written = written
         self._where = where
@@ -282,6 +286,8 @@ class FrameReader:
                 self._notes = pandas_notes(headers) or self._notes
                 keys, of_keys = self._keys.read(batch, headers) if self._needs_keys else ({}, {})
                 fields, of_values = self._values.read(batch, headers)
+                while is_learning and self.takes_text and self._take_as_text(of_values.values()):
+                    fields, of_values = self._values.read(batch, headers)
                 if is_learning:
                     blamed = self._fields.blamed
                     of_values = {row: why for row, why in of_values.items() if not blamed(why)}
@@ -296,6 +302,13 @@ class FrameReader:
                 kept += len(batch) - len(reasons)
                 yield _Decoded(batch, keys, fields).without(reasons)
         self._fields.follow_majority()
+
+    def _take_as_text(self, reasons: Collection[str]) -> bool:
+        """Make the fields text that these reasons blame; return whether there are any."""
+        names = set(filter(None, map(self._fields.blamed, reasons)))
+        self._fields.types = self._fields.types | dict.fromkeys(names, ANY)
+        self.mixed |= names
+        return bool(names)
 
     def _complete_types(self, scan: Scan | HeldRows) -> None:
         """Add the columns that no chosen record has, so that queries work on an empty range."""

@@ -199,7 +199,9 @@ class Scan:
         return self.settled(self._count)
 
     def _count(self) -> int:
-        if callable(self.where) or self.options.get("on_error", "raise") != "raise":
+        # A filter would judge a value in another format than the topic's, which `rows` refuses.
+        has_format = self.fields and self.decoder().value_format
+        if callable(self.where) or self.options.get("on_error", "raise") != "raise" or has_format:
             return sum(1 for _ in self.rows())
         self.columns = set()
         count = 0

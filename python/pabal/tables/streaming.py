@@ -20,6 +20,7 @@ from pabal.tables.polars_filter import precondition
 from pabal.tables.scan import Scan
 
 _FEW_RECORDS = 50_000  # Reading so many costs little more than finding examples.
+_MIXED = " (text: some have another type)"
 _THOROUGH = "a new scan_polars(sample=False)"
 
 
@@ -57,8 +58,14 @@ class TopicStreams:
             return reader.copy_for(scan)
 
     def arrow_stream(self, reader: FrameReader) -> Any:
-        """Return a ``pyarrow.RecordBatchReader`` for the result of `plan`."""
-        schema = reader.empty().schema
+        """Return a ``pyarrow.RecordBatchReader`` for the result of `plan`.
+
+        DuckDB does not tell which columns it uses, so a field of several types cannot be refused.
+        It gets another name instead: only a query that would compare it as text fails.
+        """
+        empty = reader.empty()
+        names = [name + _MIXED * (name in reader.mixed) for name in empty.schema.names]
+        schema = empty.rename_columns(names).schema
         planned, self._planned = self._planned or schema, schema
 
         def batches() -> Iterator[Any]:
@@ -68,7 +75,9 @@ class TopicStreams:
                 raise ValueError(
                     f"the types in {reader.topic} have just changed: run the query again"
                 )
-            yield from self._batches(reader, f"run the query again, or query {_THOROUGH}")
+            way_out = f"run the query again, or query {_THOROUGH}"
+            with closing(self._batches(reader, way_out)) as unnamed:
+                yield from (batch.rename_columns(names) for batch in unnamed)
 
         return pa.RecordBatchReader.from_batches(schema, batches())
 
