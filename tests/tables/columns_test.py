@@ -229,7 +229,7 @@ def test_duckdb_follows_the_topic(wide: Topic) -> None:
     assert duckdb.sql("select sum(n), max(late) from wide").fetchall() == [(1225.5, "yes")]
     assert duckdb.sql("select count(*) from wide a join wide b using (n)").fetchall() == [(51,)]
     wide.write({"n": "many"}, partition=2)
-    with pytest.raises(Exception, match=f"{wide.name}-2 at offset"):
+    with pytest.raises(Exception, match="another type"):
         duckdb.sql("select sum(n) from wide").fetchall()
     wide.clear()
     wide.write({"n": "few"})

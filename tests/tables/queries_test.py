@@ -172,9 +172,12 @@ def test_an_open_stream_keeps_its_types(topic: Topic) -> None:
 
 
 def test_a_field_of_mixed_types_is_refused_by_a_query_that_reads_it(topic: Topic) -> None:
-    topic.write([{"n": 1, "p": 1}, {"n": 2, "p": "n/a"}])
-    with pytest.raises(duckdb.Error, match="offset 1 does not fit"):
-        duckdb.sql("select max(p) from topic").fetchall()
+    topic.write([{"n": 1, "p": 1, "price": 1}, {"n": 2, "p": "n/a", "price": "n/a"}])
+    for name in ("p", "price"):
+        with pytest.raises(duckdb.Error, match="another type"):
+            duckdb.sql(f"select max({name}) from topic").fetchall()
+    assert duckdb.sql("select sum(n) from topic").fetchall() == [(3,)]
+    assert [row[-1] for row in duckdb.sql("from topic").fetchall()] == ["1", "n/a"]
     assert topic.scan_polars().select("n").sum().collect().item() == 3
-    texts = topic.scan_polars(schema={"p": str})  # noqa: F841
+    texts = topic.scan_polars(schema={"p": str, "price": str})  # noqa: F841
     assert duckdb.sql("select sum(n), list(p) from texts").fetchall() == [(3, ["1", "n/a"])]

@@ -150,6 +150,27 @@ def test_a_record_in_another_format_is_an_error(sales, read):
         assert len(read(sales, on_error="skip")) == 1
 
 
+def test_a_filter_does_not_count_a_record_in_another_format(sales):
+    sales.write(ROW)
+    sales.write(ROW, value_serializer="json")
+    with pytest.raises(SerializationError, match=r"offset 1 .*not in Avro"):
+        sales.count("cups > 1")
+    assert len(sales) == 2
+
+
+def test_json_stays_out_of_avro_although_no_registry_is_known(cluster, topic, url):
+    with Cluster.connect(cluster.bootstrap_servers) as plain:
+        sales = plain.topic(topic.name)
+        sales.write(ROW, value_serializer=AvroSerializer(SALE, registry=url))
+        for rows in (ROW, iter([ROW]), pl.DataFrame([ROW])):
+            with pytest.raises(ValueError, match="have a schema: pass registry="):
+                sales.write(rows)
+        sales.write(sales.tail(1))
+        sales.write([None], keys=["ann"])
+        sales.write(ROW, value_serializer="json")
+    assert len(topic) == 4
+
+
 def test_bytes_have_no_length_and_stored_ones_stay_readable(topic, registry):
     prefix = b"\0" + registry.register(f"{topic.name}-value", "bytes").id.to_bytes(4, "big")
     dice = random.Random(SEED)

@@ -76,10 +76,12 @@ def test_a_sum_of_duckdb_is_a_number(topic: Topic) -> None:
 def test_a_write_only_writes(
     cluster: Cluster, wide: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    frame = pl.select(n=pl.int_range(300))
+    Cluster.connect(cluster).topic(wide.name).write(frame)  # The first looks for a schema's id.
     with monkeypatch.context() as patch:
         patch.delattr("pabal.search.reader.Consumer")
         for _ in range(2):
-            Cluster.connect(cluster).topic(wide.name).write(pl.select(n=pl.int_range(300)))
+            Cluster.connect(cluster).topic(wide.name).write(frame)
     assert len({tuple(row.headers) for row in wide}) == 1
 
 

@@ -368,6 +368,8 @@ class Topic(TopicHandle):
             data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
         is_listed = isinstance(chunks, list)
+        if value_serializer is None and not schemas.has_registry:
+            chunks = write_checks.checking_format(chunks, described, self._login({}))
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
         if key is not None or keys is not None:
@@ -623,23 +625,25 @@ class Topic(TopicHandle):
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Stream the columns of `to_arrow`, so that DuckDB can query the topic by its variable."""
-        streams, reader = self._planned({})
+        streams, reader = self._planned({}, takes_text=True)
         return streams.arrow_stream(reader).__arrow_c_stream__(requested_schema)
 
     def __arrow_c_schema__(self) -> object:
         """The columns of that stream. Without it, DuckDB would read all records for `schema`."""
-        streams, reader = self._planned({})
+        streams, reader = self._planned({}, takes_text=True)
         return streams.arrow_stream(reader).schema.__arrow_c_schema__()
 
     def _planned(
-        self, options: FrameOptions, sample: bool = True
+        self, options: FrameOptions, sample: bool = True, *, takes_text: bool = False
     ) -> tuple[TopicStreams, FrameReader]:
         from pabal.tables.streaming import TopicStreams
 
         self._streams = self._streams or TopicStreams()
         current_id = _requests.topics.describe(self._admin(), self._name).id
         reader, scan = self._frame_reader(None, options)
-        return self._streams, self._streams.plan(reader, scan, (current_id, repr(options)), sample)
+        reader.takes_text = takes_text
+        source = current_id, repr(options), takes_text
+        return self._streams, self._streams.plan(reader, scan, source, sample)
 
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""
