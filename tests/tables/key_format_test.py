@@ -179,3 +179,10 @@ def test_latest_refuses_versions_that_nothing_orders(wide):
     with pytest.raises(PabalError, match=r"20 keys .* same timestamp.* partition="):
         wide.read(latest=True)
     assert wide.count(latest=True, partition=0) == 20
+
+
+def test_a_file_with_floats_of_pandas_corrects_rows_with_integer_keys(wide, tmp_path):
+    wide.write([{"id": number, "n": 1} for number in range(20)], key="id")
+    pd.DataFrame({"id": map(float, range(20)), "n": 2}).to_csv(tmp_path / "a.csv", index=False)
+    wide.write(tmp_path / "a.csv", key="id")
+    assert wide.to_polars(latest=True)["n"].to_list() == [2] * 20

@@ -29,7 +29,8 @@ class KeyFormat(NamedTuple):
 
     spelling: Spelling | None = None
     partitioner: PartitionerName = "sticky"
-    # The key's fields whose rows have numbers such as 250.0. In a CSV file, they stay numbers.
+    # The key's fields whose rows have numbers such as 250.0, or only integers. In a CSV file, they
+    # stay numbers, so that 250.0 finds the row of 250.
     padded_fields: frozenset[str] = frozenset()
 
 
@@ -93,12 +94,17 @@ def _format_of(records: Sequence[Record], partition_count: int) -> KeyFormat:
 
 
 def _padded(records: Sequence[Record], names: Sequence[str]) -> frozenset[str]:
-    found = set()
+    columns: dict[str, list[object]] = {}
     for record in records if names else ():
         with suppress(ValueError, TypeError, LookupError):  # A value need not be a row.
             row = from_json(record.value or b"")
-            found |= {name for name in names if _is_padded(row[name])}
-    return frozenset(found)
+            for name, value in {name: row[name] for name in names}.items():
+                columns.setdefault(name, []).append(value)
+    return frozenset(
+        name
+        for name, values in columns.items()
+        if any(map(_is_padded, values)) or set(map(type, values)) == {int}
+    )
 
 
 def _is_padded(value: object) -> bool:
