@@ -94,7 +94,7 @@ def test_a_misspelling_is_noticed_although_few_records_have_the_field(pabal_topi
 def test_a_record_that_cannot_be_decoded_is_named_or_skipped(pabal_topic, reader):
     schema = {"type": "record", "name": "Payment", "fields": [{"name": "cents", "type": "int"}]}
     pabal_topic.write([{"cents": -5}], partition=0, value_serializer=AvroSerializer(schema, 99))
-    pabal_topic.write([{"cents": -7}], partition=0)
+    pabal_topic.write([{"cents": -7}], partition=0, value_serializer="json")
     with pytest.raises(SerializationError, match=r'offset 0 .*on_error="skip"'):
         READERS[reader](pabal_topic, "cents < 0")
     with pytest.warns(RuntimeWarning, match="Skipped 1 record"):
