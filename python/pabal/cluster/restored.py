@@ -41,11 +41,12 @@ def open_restored(
             )
         report = _restore(backend, restore if isinstance(restore, Mapping) else {"path": restore})
         hold.end()
-        if SCHEMAS in warn_of(report).topics:
-            _start_registry(backend)
-        backend.fault_table.start_anew()
+        warn_of(report)
 
     backend.open(deadline, prepare)
+    if SCHEMAS in backend.admin().topic_ids():  # A registry needs a cluster that is open.
+        _start_registry(backend)
+    backend.fault_table.start_anew()
 
 
 def _restore(backend: LocalBackend, given: Mapping[str, Any]) -> Report:
