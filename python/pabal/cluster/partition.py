@@ -49,11 +49,11 @@ class Partition(PartitionState):
     _topic: _Topic
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.read`."""
+        """Like `pabal.Topic.read`. With ``group=``, the end of that group's block commits."""
         return self._topic.read(where, **self._own(options))
 
     def head(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
-        """Like `pabal.Topic.head`."""
+        """Like `pabal.Topic.head`. With ``group=``, the end of that group's block commits."""
         return self._topic.head(limit, where, **self._own(options))
 
     def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[HeadOptions]) -> Rows:
@@ -65,15 +65,15 @@ class Partition(PartitionState):
         return self._topic.count(where, **self._own(options))
 
     def to_polars(self, where: Filter = None, **options: Unpack[FrameOptions]) -> polars.DataFrame:
-        """Like `pabal.Topic.to_polars`."""
+        """Like `pabal.Topic.to_polars`. With ``group=``, the end of that group's block commits."""
         return self._topic.to_polars(where, **self._own(options))
 
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_pandas`."""
+        """Like `pabal.Topic.to_pandas`. With ``group=``, the end of that group's block commits."""
         return self._topic.to_pandas(where, **self._own(options))
 
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_arrow`."""
+        """Like `pabal.Topic.to_arrow`. With ``group=``, the end of that group's block commits."""
         return self._topic.to_arrow(where, **self._own(options))
 
     def _own(self, options: HeadOptions) -> dict[str, Any]:
