@@ -26,20 +26,25 @@ constexpr std::string_view guarded_parts[] = {
     "compaction.lag",
     // Replication.
     "replication.factor", "min.insync.", "min.isr", "unclean.leader.election.enable", "log.flush.",
-    "quorum.voters", "quorum.bootstrap.", "broker.rack",
+    "quorum.voters", "quorum.bootstrap.", "broker.rack", "pabal.sync.",
     // Directories.
     "log.dir"};
 
 // How names begin that have a wrong word, such as a unit, and the settings that they stand for.
 constexpr std::pair<std::string_view, std::string_view> stems[] = {
-    {"authorizer.class", "authorizer.class.name"},
+    {"authorizer", "authorizer.class.name"},
     {"ssl.client.auth", "ssl.client.auth"},
     {"log.retention", "log.retention.ms"},
     {"retention", "log.retention.ms"},
+    {"default.retention", "log.retention.ms"},
+    {"topic.retention", "log.retention.ms"},
     {"offsets.retention", "offsets.retention.minutes"},
-    {"default.replication", "default.replication.factor"},
+    {"default.replica", "default.replication.factor"},
     {"replication.factor", "default.replication.factor"},
     {"min.insync", "min.insync.replicas"},
+    {"minimum.insync", "min.insync.replicas"},
+    {"transaction.state.log.min", "transaction.state.log.min.isr"},
+    {"unclean.leader", "unclean.leader.election.enable"},
     {"min.isr", "min.insync.replicas"},
     {"log.director", "log.dirs"},
     {"metadata.dir", "metadata.log.dir"},

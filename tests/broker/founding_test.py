@@ -222,6 +222,11 @@ def test_a_slip_in_the_name_of_a_listener_is_found(node):
         ("cleanup.policy", "log.cleanup.policy"),
         ("replication.factor", "default.replication.factor"),
         ("min.in.sync.replicas", "min.insync.replicas"),
+        ("authorizer", "authorizer.class.name"),
+        ("default.retention.ms", "log.retention.ms"),
+        ("minimum.insync.replicas", "min.insync.replicas"),
+        ("unclean.leader.election", "unclean.leader.election.enable"),
+        ("pabal.sync.replica", "pabal.sync.replicas"),
         ("logs.dirs", "log.dirs"),
         ("log.directory", "log.dirs"),
         # Slips that lose nothing, and what other distributions and older versions have.
