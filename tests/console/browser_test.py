@@ -245,6 +245,73 @@ def test_a_double_click_acts_once_and_a_sent_form_is_cleared(page, cluster):
     assert "stop()" not in page.locator("pre.test").inner_text()
 
 
+def press_twice(page, console, address, fold, button, **typed):
+    """Presses Enter again when the answer has come but no page has, and once more after that."""
+    visit(page, console, address)
+    if fold:
+        page.locator("summary", has_text=fold).click()
+    target = page.get_by_role("button", name=button, exact=True)
+    form = page.locator("form[data-action]").filter(has=target)
+    for name, text in typed.items():
+        form.locator(f"[name={name}]").fill(text)
+    fields = form.locator("input")
+    (fields.first if fields.count() else target).focus()
+    page.keyboard.press("Escape")
+    sent = []
+    page.route("**/page", lambda _: None)  # The page does not arrive.
+    page.route("**/action", lambda route: (sent.append(route), route.continue_()))
+    page.keyboard.press("Enter")
+    page.keyboard.press("Enter")
+    expect(page.locator(".outcome .good")).to_be_visible()
+    page.keyboard.press("Enter")
+    page.unroute("**/page")
+    page.unroute("**/action")
+    assert len(sent) == 1, button
+
+
+def test_enter_twice_acts_once_on_every_form(page, cluster):
+    console, topic = cluster.console(), "topics/orders"
+    visit(page, console)
+    page.evaluate("performance.now = () => 0")  # On a slow machine, too, presses follow at once.
+    press_twice(page, console, "topics", "Create", "Create", name="orders")
+    press_twice(page, console, f"{topic}/records", "Send a record", "Send", key="a", value="100")
+    press_twice(page, console, f"{topic}/records/0/0", "Edit and send", "Send", value="200")
+    press_twice(page, console, f"{topic}/records/0/0", None, "Send again")
+    assert cluster.topic("orders").read().values == [100, 200, 100]
+    press_twice(page, console, f"{topic}/settings?edit=retention.ms", None, "Save", value="30d")
+    assert int(cluster.topic("orders").config["retention.ms"]) == 30 * 86_400_000
+    cluster.group("billing").reset("orders", to="latest")
+    press_twice(page, console, "groups/billing/reset?to=0", None, "Reset to these offsets")
+    press_twice(page, console, "groups/billing", None, "Delete group", confirm="billing")
+    press_twice(page, console, topic, "Add partitions", "Add partitions", total="2")
+    press_twice(page, console, topic, "Empty", "Empty", confirm="orders")
+    press_twice(page, console, topic, "Delete", "Delete", confirm="orders")
+    press_twice(page, console, "", "Advance the clock", "Advance", minutes="1")
+    press_twice(page, console, "", "Delay the network", "Delay", seconds="0.001")
+    press_twice(page, console, "", "Add a broker", "Add")
+    assert len(cluster.brokers) == 2
+
+
+def test_a_changed_field_is_previewed_before_it_is_reset_to(page, cluster):
+    cluster.create_topic("orders").write(range(3))
+    cluster.group("billing").reset("orders", to=1)
+    visit(page, cluster.console(), "groups/billing/reset?to=earliest")
+    expect(page.locator("main")).to_contain_text("Moves toearliest")
+    page.get_by_label("Move to").fill("latest")
+    press(page, "button", "Reset to these offsets")
+    expect(page.locator("main")).to_contain_text("Moves tolatest")
+    assert cluster.admin().list_group_offsets("billing") == {("orders", 0): 1}
+
+
+def test_a_lost_answer_is_not_taken_for_a_failure(page, cluster):
+    visit(page, cluster.console(), "topics")
+    page.route("**/action", lambda route: (route.fetch(), route.abort()), times=1)
+    page.locator("summary", has_text="Create").click()
+    type_into(page, "Name", "orders\n")
+    expect(page.get_by_role("status")).to_contain_text("may have been done")
+    assert "orders" in cluster.topics()
+
+
 def test_a_new_page_begins_at_its_top_and_back_returns_to_the_place(page, cluster):
     for number in range(30):
         cluster.create_topic(f"topic-{number:02}")
@@ -265,6 +332,9 @@ def test_the_page_says_when_it_is_not_live(page, cluster):
     page.goto(console.url)
     expect(page.locator("h1")).to_have_text("Overview")
     assert "token" not in page.url
+    page.goto(f"{console.url}-of-an-earlier-console")
+    page.get_by_role("link", name="Groups", exact=True).click()
+    expect(page.locator("h1")).to_have_text("Groups")
     console.close()
     expect(page.get_by_role("alert")).to_contain_text("is it still running?")
 

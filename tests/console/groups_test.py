@@ -1,6 +1,7 @@
 """The findings, and the pages of groups and transactions."""
 
 import time
+from datetime import datetime, timezone
 
 import pytest
 
@@ -80,7 +81,7 @@ def test_a_reset_applies_the_offsets_of_its_preview(cluster, admin, viewer):
     with cluster.producer() as producer:
         producer.send("orders", b"after the preview", partition=0)
     answer = viewer.press(tree, "Reset to these offsets")
-    assert "admin.alter_group_offsets('kitchen', {('orders', 0): 10," in answer["text"]
+    assert ".admin().alter_group_offsets('kitchen', {('orders', 0): 10," in answer["text"]
     assert admin.list_group_offsets("kitchen") == {("orders", 0): 10, ("orders", 1): 0}
 
 
@@ -165,3 +166,25 @@ def test_partitions_without_a_committed_offset_are_counted_and_reset(admin, view
     assert rows_of(viewer.page("#/groups"), "groups")[0][2] == "10"
     tree = preview(viewer, "latest", "bar")
     assert rows_of(tree, "partitions")[0][3:] == ["10", "first offset"]
+
+
+def test_a_member_that_may_hang_is_watched_until_it_commits():
+    with pabal.Cluster() as cluster:
+        cluster.create_topic("jobs").write(range(3))
+        cluster.clock.advance(seconds=200)
+        with cluster.consumer("jobs", group="slow", enable_auto_commit=False) as consumer:
+            consumer.poll(30, limit=1)
+            consumer.commit()
+            viewer = Viewer(cluster.console())
+            text = text_of(viewer.page("#/", "Still watching whether group slow"))
+            assert "Nothing needs attention" not in text
+            list(consumer.read())
+            consumer.commit()
+            viewer.page("#/", lambda tree: "Still watching" not in text_of(tree))
+
+
+def test_the_preview_spells_out_the_time(admin, viewer):
+    admin.alter_group_offsets("kitchen", {("orders", 0): 4})
+    local = datetime(2026, 11, 21, 1, tzinfo=timezone.utc).astimezone()
+    place = address("groups", "kitchen", "reset", to="2026-11-21T10:00+09")
+    viewer.page(place, f"Moves to {local:%Y-%m-%d %H:%M:%S %Z}")

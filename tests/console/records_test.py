@@ -1,6 +1,8 @@
 """The pages of records: searching, one record in full, sending and exporting."""
 
 import base64
+import json
+import struct
 import threading
 
 import pytest
@@ -58,9 +60,9 @@ def test_pages_of_matches_go_back_to_the_oldest(viewer, send):
     first = ended(viewer, address(*RECORDS, where="n % 4 == 0"))
     assert values(first) == [f'{{"n":{number}}}' for number in range(236, 36, -4)]
     assert rows_of(first, "records")[0][1:] == ["0", "118", "null", "236", '{"n":236}']
-    assert "Incomplete 50 matches in" in text_of(first)
+    assert "Incomplete 50 matches" in text_of(first)
     assert "Skipped 1 record without valid JSON" in text_of(first)
-    assert "cluster.topic('orders').search('n % 4 == 0', limit=50)" in text_of(first)
+    assert ".topic('orders').search('n % 4 == 0', limit=50)" in text_of(first)
     last = follow(viewer, first, "Older")
     assert (len(values(last)), "Last page" in text_of(last)) == (10, True)
     chosen = ended(viewer, address(*RECORDS, order="oldest", start=119, partition="0"))
@@ -203,9 +205,75 @@ def test_records_with_a_schema_are_decoded(cluster, viewer, send):
         knowing = Viewer(cluster.console(registry=registry.url))
         found = ended(knowing, address(*RECORDS, where="id > 1"))
         assert values(found) == ['{"id":9223372036854775807}']
+        decoded = base64.b64decode(knowing.press(found, "Export decoded")["base64"])
+        assert json.loads(decoded)["value"] == {"id": 2**63 - 1}
+        (python,) = with_class(found, "foot")
+        assert len(eval(text_of(python))) == 1
         knowing.page(address(*RECORDS, 0, 0), until="Avro, schema 1")
         knowing.page(address(*RECORDS, format="protobuf"), until="It is Avro, not Protobuf.")
     viewer.page(address(*RECORDS), until="start the console with a registry")
+
+
+@pytest.mark.parametrize("words", ["not found", "made in Korea", "fish and chips"])
+def test_words_that_read_as_a_condition_lead_to_their_text(viewer, send, words):
+    for text in (words, "tea", "cake"):
+        send(json.dumps({"text": text, "paid": text == "tea"})).result()
+    refused = ended(viewer, address(*RECORDS, where=words))
+    assert "Complete" not in text_of(refused)
+    assert "Complete 1 match in 3" in text_of(follow(viewer, refused, f'"{words}"'))
+    assert "Complete 2 matches in 3" in text_of(ended(viewer, address(*RECORDS, where="not paid")))
+
+
+def test_a_binary_key_is_found_by_the_number_that_is_shown(viewer, send):
+    for number in (2**53, 2**53 + 1):
+        send(str(number), key=struct.pack(">q", number)).result()
+    for sign, number in (("==", 2**53 + 1), ("!=", 2**53)):
+        found = ended(viewer, address(*RECORDS, where=f"key {sign} {2**53 + 1}"))
+        assert values(found) == [str(number)]
+
+
+def test_an_export_has_the_matches_of_all_pages(viewer, send):
+    for number in range(276):
+        sent = send(json.dumps({"n": number, "item": "라떼"}))
+    sent.result()
+    second = follow(viewer, ended(viewer, address(*RECORDS, where="n % 2 == 0")), "Older")
+    exact, decoded = (
+        base64.b64decode(viewer.press(second, label)["base64"]).decode().splitlines()
+        for label in ("Export", "Export decoded")
+    )
+    rows = [{"n": number, "item": "라떼"} for number in range(0, 276, 2)]
+    assert [json.loads(line)["value"] for line in exact] == list(map(json.dumps, rows))
+    assert [json.loads(line)["value"] for line in decoded] == rows
+    assert "라떼" in decoded[0]
+
+
+def test_an_export_says_what_it_lacks(viewer, send, monkeypatch):
+    monkeypatch.setattr("pabal.console.readings.searches._EXPORT_COUNT", 60)
+    for number in range(61):
+        sent = send(str(number))
+    sent.result()
+    answer = viewer.press(ended(viewer, address(*RECORDS)), "Export")
+    assert "Exported 60 records, only the newest" in answer["text"]
+
+
+def test_escaped_letters_are_shown_as_letters_unless_they_are_invisible(viewer, send):
+    send(json.dumps({"차": "라떼 🍵\u202e\\ub77c"})).result()
+    shown = "".join(viewer.page(address(*RECORDS, 0, 0)).find(".//pre").itertext())
+    assert r'"차": "라떼 🍵\u202e\\ub77c"' in shown
+
+
+def test_errors_name_the_fields_of_the_form(viewer, send):
+    viewer.page(address(*RECORDS, start="1h", until="2h"), until="From ('1h') is after Until")
+    viewer.page(address(*RECORDS, order="live", until="2h"), until="clear Until")
+
+
+def test_a_search_is_incomplete_without_its_registry(cluster, send):
+    with Registry(cluster.bootstrap_servers) as registry:
+        send(AvroSerializer("long", registry=registry.url, subject="a")(7)).result()
+        viewer = Viewer(cluster.console(registry=registry.url))
+    text = text_of(ended(viewer, address(*RECORDS, where="id == 7")))
+    assert "Incomplete" in text
+    assert "cannot use the schema registry" in text
 
 
 def test_a_missing_right_is_named():

@@ -7,6 +7,7 @@ import pytest
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of
 from pabal.connect import ConfigError, Sink
+from pabal.health.findings import check_cluster
 from pabal.http.server import HttpError, HttpServer, Route
 from pabal.registry_client import RegistryClient
 from pabal.streams import col
@@ -153,7 +154,11 @@ def test_a_failed_task_shows_in_the_list_with_its_trace_and_restarts(cluster, vi
         producer.send("orders", b"tea").result()
     cluster.worker().create("broken", Broken(), topics=["orders"], tasks=2)
     assert "broken : no column <b>" in text_of(viewer.page("#/connectors", until="failed"))
-    tree = viewer.page("#/connectors/standalone/broken", until="Traceback")
+    overview = viewer.page("#/", until="Connector broken has failed: no column <b>.")
+    (place,) = (one.get("href") for one in overview.iter("a") if one.text == "See connector")
+    with cluster.admin() as admin:
+        assert ("problem", "connector") in [one[:2] for one in check_cluster(admin, 10)]
+    tree = viewer.page(place, until="Traceback")
     assert "task 0 of connector broken" in viewer.press(tree, "Restart task")["text"]
     assert "restart connector broken" in viewer.press(tree, "Restart")["text"]
 

@@ -26,7 +26,7 @@ def test_a_topic_is_created_enlarged_and_deleted(cluster, viewer):
         with pytest.raises(RefusedError, match=reason):
             viewer.press(page, "Create", **typed)
     answer = viewer.press(page, "Create", name="t", partitions="2", settings="retention.ms = 5\r\n")
-    assert "admin.create_topic('t', 2, None, config={'retention.ms': '5'})" in answer["text"]
+    assert ".admin().create_topic('t', 2, None, config={'retention.ms': '5'})" in answer["text"]
     assert admin.describe_configs("topic", "t")["retention.ms"].value == "5"
     page = viewer.page(answer["go"], "Keys move to other partitions")
     with pytest.raises(RefusedError):
@@ -142,3 +142,13 @@ def test_a_topic_is_emptied_after_its_name_was_typed(cluster, viewer, policy):
     assert topic.offsets() == ((0, 1),)
     viewer.press(page, "Empty", confirm="full")
     assert topic.offsets() == ((1, 1),)
+
+
+def test_a_retention_without_effect_and_a_taken_name_are_explained(cluster, viewer):
+    tree, settings = viewer.page("#/topics"), "cleanup.policy=compact\nretention.ms=86400000"
+    assert "no effect" in viewer.press(tree, "Create", name="prices", settings=settings)["text"]
+    with pytest.raises(RefusedError, match=r"already exists; choose another name$"):
+        viewer.press(tree, "Create", name="prices")
+    editor = viewer.page("#/topics/prices/settings?edit=retention.ms", "New value")
+    assert "no effect" in viewer.press(editor, "Save", value="2d")["text"]
+    viewer.page("#/topics/prices/settings", "2 d no effect")

@@ -62,18 +62,19 @@ def test_all_brokers_can_be_killed_and_started_again(cluster):
     learner.leader()
 
 
-def test_the_python_of_each_click_does_the_same(cluster):
+def test_the_python_of_each_click_does_the_same(cluster, monkeypatch):
     def state(cluster):
         topic = cluster.topic("orders")
         running = [broker.is_running for broker in cluster.brokers]
         faults = list(map(str, cluster.faults()))
         return running, faults, topic.partitions, topic.replication_factor
 
+    monkeypatch.setattr("__main__.kafka", cluster, raising=False)
     learner = PageLearner(cluster.create_topic("orders").live())
     clicks = ["Add a partition", "Add a broker", "2", "Kill broker 3", "Start broker 3"]
     with pabal.Cluster(brokers=3) as twin:
         twin.create_topic("orders")
-        names = {"cluster": twin}
+        names = {"kafka": twin}
         learner.send("it's \\")
         exec(learner.tree().find(".//pre").text, names)
         assert twin.topic("orders").wait_for().keys == cluster.topic("orders").wait_for().keys
@@ -82,6 +83,16 @@ def test_the_python_of_each_click_does_the_same(cluster):
             assert learner.click(name), learner.text()
             exec(learner.tree().find(".//pre").text, names)
             cluster.wait_until(lambda before=before: state(twin) == state(cluster) != before)
+
+
+def test_the_python_of_a_click_also_runs_after_that_click(cluster, monkeypatch):
+    monkeypatch.setattr("__main__.kafka", cluster, raising=False)
+    learner = PageLearner(cluster.create_topic("orders").live())
+    faults = ["Kill broker 1", "Start broker 1", "Cut off broker 2", "Reconnect broker 2"]
+    for name in ["Add a partition", "Add a group", "2", *faults]:
+        assert learner.click(name), learner.text()
+        exec(learner.tree().find(".//pre").text, {"kafka": cluster})
+    assert cluster.topic("orders").partitions == 3
 
 
 def test_a_key_goes_where_the_picture_says_after_a_cell_has_added_partitions(cluster):

@@ -90,9 +90,19 @@ def test_the_python_of_the_clients_ends_by_itself_and_leaves_no_member(cluster):
         learner.click(name, within)
         pasted.append(learner.tree().find(".//pre").text)
     learner.click("Close")
+    topic.write(range(100))
     for python in pasted:
-        exec(python, {"cluster": cluster})
+        exec(python, {"pabal": pabal})
         assert not cluster.group("readers").members
+
+
+def test_the_python_of_a_consumer_ends_if_no_partition_is_left(cluster, monkeypatch):
+    monkeypatch.setattr("pabal.live.actions._PASTED_SECONDS", 0)
+    learner = PageLearner(cluster.create_topic("orders").live())
+    learner.click("Add a consumer to readers")
+    learner.sees("consumer 1 has partition 0")
+    exec(learner.tree().find(".//pre").text, {"pabal": pabal})
+    assert len(cluster.group("readers").members) == 1
 
 
 def test_two_pictures_of_a_group_name_their_consumers_differently(cluster):

@@ -72,6 +72,8 @@ def test_lag_grows_behind_the_hot_key_and_shrinks_with_a_better_key(cluster):
     *_, second, first = sorted(lags(learner).values())
     assert first > 2 * second
     learner.click("title", within="key column")
+    learner.sees("since the key was chosen")
+    assert "US" not in learner.tree().find(".//*[@data-key='keys']").itertext()
     peak = lags(learner)[hot]
     cluster.wait_until(lambda: lags(learner)[hot] < peak - 5, timeout=120)
 
@@ -94,7 +96,7 @@ def test_the_rows_are_sent_as_write_would_send_them(cluster, tmp_path, form):
     learner.click("day", within="key column")
     written.write(data(), key="day")
     cluster.wait_until(lambda: records(played) == records(written))
-    exec(learner.tree().find(".//pre").text, {"cluster": cluster})
+    exec(learner.tree().find(".//pre").text, {"pabal": pabal})
 
 
 def test_an_endless_source_is_cut_and_wrong_rows_are_refused(cluster):

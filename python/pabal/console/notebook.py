@@ -31,6 +31,8 @@ _MOST_LIVE = 8  # A cell that is run again does not tell the kernel that its old
 _PATIENCE = 1.0  # For the first and the last picture.
 _STILL_SECONDS = 1.0
 _LONGEST_REST = 5.0
+# A saved notebook lacks the id by which Jupyter finds the output to update.
+_RELOADED = "After a reload, saving keeps an older picture. To save this one, run the cell again."
 
 _log = logging.getLogger("pabal.console")
 
@@ -139,6 +141,7 @@ class Output:
         self._trouble = ""
         self._wake, self._ended = threading.Event(), threading.Event()
         self._is_shown = True
+        self._loads: set[float] = set()  # When each browser's page that shows it was loaded.
         self._rests_until = 0.0  # So that a slow browser can catch up.
         self._display = library("IPython.display", "ipython")
         self._still, self._still_at = "", 0.0
@@ -216,6 +219,10 @@ class Output:
         if "late" in message:
             self._rests_until = real_time.monotonic() + min(message["late"], _LONGEST_REST)
             return
+        if "loaded" in message:
+            self._loads.add(message["loaded"])
+            if len(self._loads) > 1:
+                self._widget.trouble = self._trouble or _RELOADED
         self._place = str(message.get("address", self._place))
         self._is_shown = bool(message.get("shown", True))
         self._pages.set_shown(self._is_shown)

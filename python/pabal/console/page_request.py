@@ -100,4 +100,5 @@ class Visit:
             return None
         oldest = min(self._outdated, key=lambda seen: seen.read_at or 0)
         age = duration_text(real_time.monotonic() - (oldest.read_at or 0))
-        return notice("warn", f"As of {age} ago: {oldest.error or 'the cluster does not answer'}")
+        silent = "the cluster or the schema registry" if self.source.registry else "the cluster"
+        return notice("warn", f"As of {age} ago: {oldest.error or f'{silent} does not answer'}")

@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from pabal import errors
 from pabal.console.actions import ACTIONS
 from pabal.console.actions.action import Outcome
 from pabal.console.markup.elements import Element, html_of, tag
@@ -25,6 +26,7 @@ __all__ = ["Rendered", "Site"]
 
 _PATIENCE = 0.15  # A first reading that is this quick spares the viewer an empty panel.
 _QUICK_INTERVAL = 0.1
+_LOST_ANSWERS = (errors.NetworkError, errors.RequestTimedOutError, TimeoutError)
 
 
 class Rendered(NamedTuple):
@@ -85,8 +87,11 @@ class Site:
         except Exception as error:
             is_refusal = isinstance(error, RuntimeError | IndexError)  # Those of a `Cluster`.
             text = str(error) if is_refusal else self._watch.explain(error)
+            if isinstance(error, _LOST_ANSWERS) and ACTIONS[name].writes:
+                text = f"{text.rstrip('.')}. It may have been done; check before you press again."
             return {"ok": False, "html": html_of(tag("div", tag("p", text), class_="bad"))}
-        shown = tag("p", outcome.message), outcome.python and tag("code", outcome.python)
+        python = outcome.python and tag("pre", outcome.python, class_="python")
+        shown = tag("p", outcome.message), python
         message = {"ok": True, "html": html_of(tag("div", shown, class_="good")), "go": outcome.go}
         if outcome.file:
             file_name, content = outcome.file

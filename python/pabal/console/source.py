@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 from pabal._base.arguments import address_text
 from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal.admin import Admin
+from pabal.console.variables import variable_of
 from pabal.errors import PabalError
 from pabal.health.layout import monitor
 
@@ -82,6 +83,14 @@ class Source:
         with self.new_admin() as admin:
             monitor(admin, TIMEOUT)
             yield admin
+
+    def python(self, *, is_own: bool = False) -> str:
+        """Return Python for the cluster. For faults, it has to be the object that ``is_own``."""
+        if name := variable_of(self.cluster) or "cluster" * is_own:
+            return name
+        is_plain = self.connection.get("security_protocol", "PLAINTEXT") == "PLAINTEXT"
+        login = "" if is_plain else ", **login"  # A page shows no secret.
+        return f"pabal.Cluster.connect({self._prefix + self.servers!r}{login})"
 
     def learn(self, brokers: Sequence[BrokerNode]) -> None:
         """Let further clients also begin at these brokers: the given ones may go down."""

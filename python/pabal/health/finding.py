@@ -22,7 +22,7 @@ __all__ = [
 ]
 
 Severity = Literal["problem", "warning", "unchecked", "note"]
-Kind = Literal["broker", "topic", "group", "transaction", "link", "quorum", "cluster"]
+Kind = Literal["broker", "topic", "group", "transaction", "link", "connector", "quorum", "cluster"]
 
 SEVERITIES: tuple[Severity, ...] = ("problem", "warning", "unchecked", "note")
 SCOPE = "Only the topics and groups that this user may see were checked."

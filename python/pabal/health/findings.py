@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import timedelta
 from itertools import islice
 from math import inf
@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._base.plurals import counted
+from pabal._client.client_config import SECURITY
 from pabal.balancing.throttles import LISTS
 from pabal.descriptions import LogDir, TopicPartition
 from pabal.display import size_text
+from pabal.health.connectors import check_connectors
 from pabal.health.disks import Disks, read_disks
 from pabal.health.finding import SEVERITIES, Finding, named, partitions_text, summed, unchecked
 from pabal.health.groups import read_groups
@@ -48,12 +50,15 @@ def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
     groups, before = read_groups(admin, layout, timeout), inf
     while 0 < groups.ageless < before and not groups.silent and real_time.time_until(deadline):
         groups, before = read_groups(admin, layout, timeout, groups), groups.ageless
+    shared = admin._given.keys() & {"bootstrap_servers", "client_id", *SECURITY}
+    connection = {name: admin._given[name] for name in shared}
     return findings_of(
         layout,
         groups=groups,
         disks=read_disks(admin, layout, timeout),
         settings=read_settings(admin, layout, timeout),
         transactions=read_transactions(admin, layout, timeout),
+        others=check_connectors(connection, layout.topics, timeout),
     )
 
 
@@ -64,8 +69,9 @@ def findings_of(
     disks: Disks | None = None,
     settings: Settings | None = None,
     transactions: Transactions | None = None,
+    others: Iterable[Finding] = (),
 ) -> list[Finding]:
-    """Return the findings in the values that are given, the most severe first.
+    """Return the findings in the values that are given and the ``others``, the most severe first.
 
     Examples
     --------
@@ -86,7 +92,7 @@ def findings_of(
         found += of_groups(groups, settings, disks)
     if transactions:
         found += of_transactions(transactions)
-    return sorted(found, key=lambda one: SEVERITIES.index(one.severity))
+    return sorted([*found, *others], key=lambda one: SEVERITIES.index(one.severity))
 
 
 def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:

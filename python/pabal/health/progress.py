@@ -6,7 +6,7 @@ from pabal.display import duration_text
 from pabal.health.finding import Finding, named
 from pabal.health.lag import Groups, GroupState, Rest, total_lag
 
-__all__ = ["WAITING_SECONDS", "of_progress"]
+__all__ = ["WAITING_SECONDS", "may_be_stuck", "of_progress"]
 
 WAITING_SECONDS = 300.0  # The default of max.poll.interval.ms.
 _STUCK_SECONDS = 90.0  # Kafka Connect commits only once a minute.
@@ -23,6 +23,19 @@ def of_progress(group: GroupState, groups: Groups) -> Finding | None:
     if not (rest and group.description.members and group.lag and group.lag.records):
         return None
     return _if_stuck(group, rest, groups.time) or _if_behind(group, rest, groups)
+
+
+def may_be_stuck(group: GroupState, groups: Groups) -> bool:
+    """Return whether old records wait for a member that has not been seen to commit lately."""
+    if (rest := groups.rests.get(group.id)) is None or group.description.type == "share":
+        return False
+    still = {
+        place
+        for place, since in rest.waits.items()
+        if not rest.has_moved or groups.time - since >= _SHORTEST_TREND_SECONDS
+    }
+    lag = total_lag([one for one in group.positions if one.place in still])
+    return bool(lag and (lag.seconds or 0) >= _BEHIND_SECONDS)
 
 
 def _if_stuck(group: GroupState, rest: Rest, now: float) -> Finding | None:

@@ -20,12 +20,13 @@ from pabal.live.sender import ACKS, KEYS, VALUE
 
 T = TypeVar("T")
 
-PACES = (0.2, 1, 3)
 COMMITS = (1, 5, 10)
 MOST_MEMBERS = 6  # In each group.
 MOST_BROKERS = 5
 _SECONDS = 10.0
 _PASTED_SECONDS = 10  # The Python of a click works for at most about so long.
+_POLL_SECONDS = 3
+_POLL = f"consumer.poll({_POLL_SECONDS}, limit=1)"
 
 
 @action("")
@@ -69,7 +70,8 @@ def set_rate(bench: Bench, rate: int) -> Outcome:
             "The producer has stopped sending.", "# A producer ends with its with block."
         )
     if playlist := bench.subject.playlist:
-        return Outcome(f"The producer sends {rate} of your rows a second.", playlist.python())
+        message = f"The producer sends {rate} of your rows a second."
+        return Outcome(message, playlist.python(bench.python()))
     loop = (
         f"for key in {list(KEYS)}:\n"
         f"    producer.send({bench.subject.topic!r}, {VALUE!r}, key=key)\n"
@@ -86,7 +88,7 @@ def set_key(bench: Bench, column: str) -> Outcome:
         raise ValueError("the picture has no rows: pass them as topic.live(data=...)")
     playlist.choose(_one_of(playlist.columns, column))
     message = f"New records have the key {column}. The old ones stay where they are."
-    return Outcome(message, playlist.python())
+    return Outcome(message, playlist.python(bench.python()))
 
 
 @action("")
@@ -110,7 +112,7 @@ def crash_consumer(bench: Bench, group: str, name: str) -> Outcome:
     message = f"{name} has crashed. It had committed all that it read, so nothing comes again."
     if count := member.progress.uncommitted_count:
         message = f"{name} has crashed, with {counted(count, 'record')} read but not committed."
-    reading = "list(consumer.read(limit=1))  # It ends without consumer.commit()."
+    reading = f"{_POLL}  # It ends without consumer.commit()."
     return Outcome(message, _with_consumer(bench, group, reading))
 
 
@@ -118,7 +120,7 @@ def crash_consumer(bench: Bench, group: str, name: str) -> Outcome:
 def remove_consumer(bench: Bench, group: str, name: str) -> Outcome:
     """End a member cleanly."""
     bench.stop_member(bench.team(group), name, commits=True)
-    python = _with_consumer(bench, group, "list(consumer.read(limit=1))\nconsumer.commit()")
+    python = _with_consumer(bench, group, f"if {_POLL}:\n    consumer.commit()")
     return Outcome(f"{name} commits, and leaves group {group}.", python)
 
 
@@ -126,7 +128,7 @@ def remove_consumer(bench: Bench, group: str, name: str) -> Outcome:
 def set_pace(bench: Bench, group: str, seconds: float) -> Outcome:
     """Choose how long the members of a group work on a record."""
     team = bench.team(group)
-    team.seconds_per_record = _one_of(PACES, seconds)
+    team.seconds_per_record = _one_of(bench.paces, seconds)
     message = f"A consumer of {group} takes {seconds:g} s for each record."
     return Outcome(message, _loop(bench, team))
 
@@ -147,7 +149,8 @@ def add_group(bench: Bench) -> Outcome:
         raise ValueError(f"the picture shows at most {MOST_GROUPS} groups")
     group = "billing" if "audit" in bench.teams else "audit"
     bench.add_team(group)
-    python = f"cluster.topic({bench.subject.topic!r}).live(groups={list(bench.teams)})"
+    topic = f"{bench.python(is_own=True)}.topic({bench.subject.topic!r})"
+    python = f"{topic}.live(groups={list(bench.teams)})"
     return Outcome(f"Group {group} gets every record too, and commits its own offsets.", python)
 
 
@@ -193,7 +196,8 @@ def add_partition(bench: Bench) -> Outcome:
     total = len(_requests.topics.describe(client, topic).partitions) + 1
     _requests.topics.add_partitions(client, topic, total)
     message = f"Added partition {total - 1}. Old records stay, but many keys now go elsewhere."
-    return Outcome(message, f"cluster.topic({topic!r}).add_partitions(total={total})")
+    held = f"{bench.python()}.topic({topic!r})"
+    return Outcome(message, f"{held}.add_partitions(\n    total={held}.partitions + 1\n)")
 
 
 @action("", is_fault=True)
@@ -204,7 +208,8 @@ def add_broker(bench: Bench) -> Outcome:
         raise ValueError(f"the picture adds brokers only up to {MOST_BROKERS}")
     added = cluster.add_broker(rack=None)
     cluster.balance(only=[topic], timeout=_SECONDS)
-    python = f"cluster.add_broker()\ncluster.balance(only=[{topic!r}])"
+    name = bench.python(is_own=True)
+    python = f"{name}.add_broker()\n{name}.balance(only=[{topic!r}])"
     return Outcome(f"Added broker {added.id}, and spread the replicas evenly.", python)
 
 
@@ -216,7 +221,7 @@ def set_replicas(bench: Bench, count: int) -> Outcome:
         replication_factors=factors, timeout=_SECONDS
     )
     message = f"Each partition now has {counted(count, 'replica')}."
-    return Outcome(message, f"cluster.balance(replication_factors={factors})")
+    return Outcome(message, f"{bench.python(is_own=True)}.balance(replication_factors={factors})")
 
 
 def _cluster(bench: Bench) -> OwnCluster:
@@ -242,23 +247,22 @@ def _one_of(choices: Collection[object], chosen: T) -> T:
 
 def _with_producer(bench: Bench, body: str) -> str:
     acks = bench.sender.acks
-    producer = f"cluster.producer(acks={acks if acks.isdigit() else repr(acks)})"
+    producer = f"{bench.python()}.producer(acks={acks if acks.isdigit() else repr(acks)})"
     return f"with {producer} as producer:\n{indent(body, '    ')}"
 
 
 def _with_consumer(bench: Bench, group: str, body: str) -> str:
-    consumer = (
-        f"cluster.consumer({bench.subject.topic!r}, group={group!r}, enable_auto_commit=False)"
-    )
-    return f"with {consumer} as consumer:\n{indent(body, '    ')}"
+    arguments = f"{bench.subject.topic!r}, group={group!r}, enable_auto_commit=False"
+    return f"with {bench.python()}.consumer({arguments}) as consumer:\n{indent(body, '    ')}"
 
 
 def _loop(bench: Bench, team: Team) -> str:
-    limit = max(team.records_per_commit, int(_PASTED_SECONDS / team.seconds_per_record))
+    # Unlike `read`, a poll does not wait for a partition, of which none may be left.
+    seconds = team.records_per_commit * team.seconds_per_record
     loop = (
-        f"for count, record in enumerate(consumer.read(limit={limit}), 1):\n"
-        f"    time.sleep({team.seconds_per_record:g})\n"
-        f"    if count % {team.records_per_commit} == 0:\n"
+        f"for _ in range({max(1, int(_PASTED_SECONDS / max(seconds, _POLL_SECONDS)))}):\n"
+        f"    if records := consumer.poll({_POLL_SECONDS}, limit={team.records_per_commit}):\n"
+        f"        time.sleep({team.seconds_per_record:g} * len(records))\n"
         f"        consumer.commit()"
     )
     return f"import time\n{_with_consumer(bench, team.group, loop)}"

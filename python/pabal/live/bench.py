@@ -22,6 +22,8 @@ __all__ = ["MOST_GROUPS", "Bench", "OwnCluster", "Subject"]
 MOST_GROUPS = 2
 # Records per second. The user's own rows go faster, so that their skew shows within seconds.
 _RATES, _RATES_OF_ROWS = (0, 1, 4), (0, 4, 10, 20)
+# Seconds per record. With the first pace for rows, a lag shrinks about as fast as it has grown.
+_PACES, _PACES_OF_ROWS = (0.2, 1, 3), (0.12, 1, 3)
 
 
 class OwnCluster(Breakable, Protocol):
@@ -67,6 +69,7 @@ class Bench(Source):
         self.subject, self.news = subject, news
         self.sender = Sender(self.connection, subject.topic, news, subject.playlist)
         self.rates = _RATES_OF_ROWS if subject.playlist else _RATES
+        self.paces = _PACES_OF_ROWS if subject.playlist else _PACES
         self.teams: dict[str, Team] = {}  # Replaced, never changed.
         for group in subject.groups:
             self.add_team(group)
@@ -79,7 +82,7 @@ class Bench(Source):
 
     def add_team(self, group: str) -> None:
         """Show another group."""
-        seconds_per_record = 0.2 if self.subject.playlist else 1.0
+        seconds_per_record = self.paces[0] if self.subject.playlist else 1.0
         self.teams = {**self.teams, group: Team(group, seconds_per_record)}
 
     def team(self, group: str) -> Team:

@@ -79,7 +79,6 @@ def _send_form(scene: Scene, key: str | None) -> Element:
         class_="send",
         data_go=ADDRESS,
         data_live=True,
-        data_keeps=True,
         **target(actions.send, {}),
     )
 
@@ -125,7 +124,7 @@ def group_cards(bench: Bench, scene: Scene, controls: Controls) -> Iterator[Chil
 
 def _settings(bench: Bench, group: GroupState, controls: Controls) -> Iterator[Child]:
     team = bench.team(group.id)
-    paces: dict[object, str] = {seconds: f"{seconds:g} s" for seconds in actions.PACES}
+    paces: dict[object, str] = {seconds: f"{seconds:g} s" for seconds in bench.paces}
     counts: dict[object, str] = {count: str(count) for count in actions.COMMITS}
     pace, count = team.seconds_per_record, team.records_per_commit
     yield controls.choice("per record", actions.set_pace, "seconds", paces, pace, group=group.id)

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pabal.console.actions.action import Action
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.forms import target
+from pabal.console.source import Source
 from pabal.display import text_width
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.key_words import key_label
@@ -21,15 +22,16 @@ _SHORT_KEY, _LONG_KEY = 6, 13  # Columns, as in a terminal.
 class Controls:
     """Makes buttons; or nothing, for a picture that only shows."""
 
-    def __init__(self, *, are_shown: bool) -> None:
+    def __init__(self, source: Source, *, are_shown: bool) -> None:
+        self._source = source
         self.are_shown = are_shown
 
     def button(self, label: str, name: str, action: Action, /, **arguments: object) -> Child:
         """Return a button. ``name`` also says what it acts on, for a screen reader."""
         if not self.are_shown:
             return None
-        python = action.python(arguments) or None
-        adds = label.startswith("Add")  # Two quick clicks add two.
+        python = action.python(arguments, self._source) or None
+        adds = label == "Add a consumer"  # Two quick clicks add two, which can be undone.
         press = tag("button", label, aria_label=name, title=python, data_repeats=adds)
         return tag("form", press, class_="press", **target(action, arguments))
 

@@ -26,7 +26,8 @@ def key_card(bench: Bench, scene: Scene, controls: Controls) -> Child:
         if group.commits or group.assignments:
             bars = tuple(_with_reader(bar, scene, group) for bar in filling.bars)
             filling = filling._replace(bars=bars)
-    summary = tag("span", summary_of(filling), class_="muted")
+    since = ", since the key was chosen" * scene.has_new_key
+    summary = tag("span", summary_of(filling), since, class_="muted")
     return tag(
         "section",
         tag("div", tag("h3", "keys"), summary, class_="head"),

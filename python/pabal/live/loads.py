@@ -28,6 +28,8 @@ class Loads:
         The committed offsets. It is replaced, never changed.
     order : list of int
         The partitions, about the fullest first.
+    key_starts : dict of int to int
+        Where the logs ended when the key of the user's rows was last changed.
     """
 
     def __init__(self) -> None:
@@ -35,6 +37,8 @@ class Loads:
         self.order: list[int] = []
         self._sample = KeySample()
         self._answered: set[int] = set()
+        self._key: str | None = None
+        self.key_starts: dict[int, int] = {}
 
     def read(self, client: Client, topic: TopicDescription) -> None:
         """Look up the offsets of all partitions that have a leader."""
@@ -59,6 +63,13 @@ class Loads:
             if lane.leader and lane.high_watermark is not None
         }
 
+    def note_key(self, key: str) -> None:
+        """Let a `filling` leave out the records from before a change of the key."""
+        if self._key not in (None, key):
+            self.key_starts = {index: span.stop for index, span in self.spans.items()}
+            self._sample = KeySample()
+        self._key = key
+
     def filling(
         self,
         client: Client,
@@ -72,15 +83,18 @@ class Loads:
         If the topic ``shrinks`` by compaction, records that were counted may be gone.
         """
         drawn = [at for at in self.order if at in chosen] if chosen else self.order[:FEW_BARS]
+        spans = {
+            index: span[max(0, self.key_starts.get(index, 0) - span.start) :]
+            for index, span in self.spans.items()
+        }
         with suppress(errors.KafkaError):
-            self._sample.read(client, topic, {index: self.spans[index] for index in drawn})
-        bars = tuple(self._bar(index, shrinks=shrinks) for index in drawn)
-        counts = {index: len(span) for index, span in self.spans.items()}
+            self._sample.read(client, topic, {index: spans[index] for index in drawn})
+        bars = tuple(self._bar(index, spans[index], shrinks=shrinks) for index in drawn)
+        counts = {index: len(span) for index, span in spans.items()}
         counts |= {bar.partition: bar.records for bar in bars}
         return Filling(tuple(counts.values()), bars, sample_count=self._sample.size(bars))
 
-    def _bar(self, partition: int, *, shrinks: bool) -> Bar:
-        span = self.spans[partition]
+    def _bar(self, partition: int, span: range, *, shrinks: bool) -> Bar:
         if not span:
             return Bar(partition, 0, key_count=0, is_read=partition in self._answered)
         bar = self._sample.bar(partition, span, len(span))

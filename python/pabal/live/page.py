@@ -31,7 +31,7 @@ _EXPERIMENTS = {
 
 def drawn(bench: Bench, scene: Scene, python: str, key: str | None, *, is_live: bool) -> Element:
     """Return the page. ``python`` is that of the last click, and ``key`` is being typed."""
-    controls = Controls(are_shown=is_live and not bench.read_only)
+    controls = Controls(bench, are_shown=is_live and not bench.read_only)
     stage = (
         producer_card(bench, scene, key, controls),
         key_card(bench, scene, controls),
@@ -123,8 +123,8 @@ def _experiments(bench: Bench) -> Element:
 
 
 def _hot_key_steps(bench: Bench) -> str:
-    """Each partition's consumer takes five records a second, so these rates suit an even key."""
-    rate = bench.rates[-1 if bench.sender.partition_count >= actions.MOST_MEMBERS else -2]
+    """Each partition's consumer takes eight records a second, so these rates suit an even key."""
+    rate = bench.rates[-1 if bench.sender.partition_count > 3 else -2]
     return (
         f"Keep sending {rate}/s, and add consumers. If one key fills a partition, its lag grows "
         "however many you add. Then choose a key column with more values."

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
@@ -12,6 +11,7 @@ from typing import Any, NamedTuple
 
 from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
+from pabal.console.variables import variable_of
 from pabal.rows.changes import Headers
 from pabal.tables import writing
 from pabal.tables.chunks import Key, Recipe
@@ -76,7 +76,7 @@ class Playlist:
             raise ValueError("data has no rows to send")
         self.key, self.records, self.is_cut = key, records, is_cut
 
-    def python(self) -> str:
+    def python(self, cluster: str) -> str:
         """Return the Python that writes the rows at once."""
         rows, remark = self._python, "All rows at once."
         if not rows:
@@ -85,7 +85,7 @@ class Playlist:
         if callable(self.key):
             key = f", key={name}" if (name := _python_for(self.key)) else ""
         options = "".join(f", {name}={value!r}" for name, value in self._options.items())
-        return f"cluster.topic({self._topic!r}).write({rows}{key}{options})  # {remark}"
+        return f"{cluster}.topic({self._topic!r}).write({rows}{key}{options})  # {remark}"
 
     def _encoded(self, key: Key) -> Iterator[Outgoing]:
         recipe = Recipe(self._topic, key)
@@ -131,9 +131,7 @@ def _python_for(value: object) -> str:
     """Returns a path, or the name of the notebook's variable with this value; or else nothing."""
     if isinstance(value, str | os.PathLike):
         return repr(os.fspath(value))
-    variables = list(vars(sys.modules["__main__"]).items())
-    names = (name for name, held in variables if held is value and not name.startswith("_"))
-    return "" if isinstance(value, Iterator) else next(names, "")
+    return "" if isinstance(value, Iterator) else variable_of(value)
 
 
 def _shown(value: str | bytes | None) -> object:

@@ -64,6 +64,7 @@ class Scene:
     sent: tuple[Sent, ...]
     trouble: str = ""
     filling: Filling | None = None  # None while the lanes show all records.
+    has_new_key: bool = False  # The filling begins at a change of the key.
     min_in_sync: int = 1
 
     @property
@@ -160,6 +161,7 @@ class SceneReader:
             sent,
             trouble,
             filling,
+            bool(self._loads.key_starts),
             int(self._settings.get(_MIN_IN_SYNC, 1)),
         )
 
@@ -194,6 +196,8 @@ class SceneReader:
         plays = subject.playlist and subject.cluster
         if not (plays or is_crowded(counts) or (hidden and not subject.partitions)):
             return None
+        if subject.playlist:
+            self._loads.note_key(subject.playlist.key_name)
         shrinks = "compact" in self._settings.get(_POLICY, "")
         return self._loads.filling(client, self._topic, subject.partitions, shrinks=shrinks)
 

@@ -28,7 +28,7 @@ class Action:
     """A function of the `Source` and of arguments that are annotated as str, int or float."""
 
     run: Callable[..., Outcome | str]
-    template: str  # Python, with ``{name}`` for each argument.
+    template: str  # Python, with ``{cluster}``, and ``{name}`` for each argument.
     writes: bool
     is_dangerous: bool
     is_fault: bool  # It needs a cluster in this process.
@@ -54,16 +54,16 @@ class Action:
         arguments = self.arguments(texts)
         result = self.run(source, **arguments)
         outcome = Outcome(result) if isinstance(result, str) else result
-        return (
-            replace(outcome, python=self.python(arguments)) if outcome.python is None else outcome
-        )
+        if outcome.python is None:
+            return replace(outcome, python=self.python(arguments, source))
+        return outcome
 
-    def python(self, arguments: Mapping[str, object]) -> str:
+    def python(self, arguments: Mapping[str, object], source: Source | None = None) -> str:
         """Return the Python that does the same. Arguments that are missing appear by name."""
         names = [name for _, name, _, _ in string.Formatter().parse(self.template) if name]
-        return self.template.format_map(
-            {name: repr(arguments[name]) if name in arguments else name for name in names}
-        )
+        texts = {name: repr(arguments[name]) if name in arguments else name for name in names}
+        cluster = source.python(is_own=self.is_fault) if source else "cluster"
+        return self.template.format_map(texts | {"cluster": cluster})
 
     def arguments(self, texts: Mapping[str, str]) -> dict[str, object]:
         """Return the arguments for the fields of a form. An empty field takes the default."""

@@ -8,33 +8,35 @@ from pabal.console.source import Source
 
 __all__ = ["pause_connector", "restart_connector", "restart_task", "resume_connector"]
 
+_CLIENT = "with pabal.connect.Connectors({cluster}, group={group}) as connectors:\n    connectors"
 
-@action("connectors.pause({name})")
-def pause_connector(source: Source, group: str, name: str) -> str:
+
+@action(_CLIENT + ".pause({name})")
+def pause_connector(source: Source, name: str, group: str | None = None) -> str:
     """Have a connector copy nothing until it is resumed."""
     with connectors_of(source, group) as connectors:
         connectors.pause(name)
     return f"Paused connector {name}."
 
 
-@action("connectors.resume({name})")
-def resume_connector(source: Source, group: str, name: str) -> str:
+@action(_CLIENT + ".resume({name})")
+def resume_connector(source: Source, name: str, group: str | None = None) -> str:
     """Let a paused or stopped connector go on."""
     with connectors_of(source, group) as connectors:
         connectors.resume(name)
     return f"Resumed connector {name}."
 
 
-@action("connectors.restart({name})")
-def restart_connector(source: Source, group: str, name: str) -> str:
+@action(_CLIENT + ".restart({name})")
+def restart_connector(source: Source, name: str, group: str | None = None) -> str:
     """Start all tasks of a connector again."""
     with connectors_of(source, group) as connectors:
         connectors.restart(name)
     return f"Asked the workers to restart connector {name}."
 
 
-@action("connectors.restart({name}, {task})")
-def restart_task(source: Source, group: str, name: str, task: int) -> str:
+@action(_CLIENT + ".restart({name}, {task})")
+def restart_task(source: Source, name: str, task: int, group: str | None = None) -> str:
     """Start one task again."""
     with connectors_of(source, group) as connectors:
         connectors.restart(name, task)

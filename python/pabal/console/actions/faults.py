@@ -47,7 +47,7 @@ def _check_majority(cluster: Breakable, *brokers: int) -> None:
         )
 
 
-@action("cluster.broker({broker}).kill()", is_fault=True)
+@action("{cluster}.broker({broker}).kill()", is_fault=True)
 def kill(source: Source, broker: int) -> str:
     """End a broker as SIGKILL does."""
     with _clicked(source, kill, broker=broker) as cluster:
@@ -55,7 +55,7 @@ def kill(source: Source, broker: int) -> str:
     return f"Killed broker {broker}."
 
 
-@action("cluster.broker({broker}).stop()", is_fault=True)
+@action("{cluster}.broker({broker}).stop()", is_fault=True)
 def stop(source: Source, broker: int) -> str:
     """Shut a broker down cleanly."""
     with _clicked(source, stop, broker=broker) as cluster:
@@ -63,7 +63,7 @@ def stop(source: Source, broker: int) -> str:
     return f"Stopped broker {broker}."
 
 
-@action("cluster.broker({broker}).start()", is_fault=True)
+@action("{cluster}.broker({broker}).start()", is_fault=True)
 def start(source: Source, broker: int) -> str:
     """Start a broker again."""
     with _clicked(source, start, broker=broker) as cluster:
@@ -72,7 +72,7 @@ def start(source: Source, broker: int) -> str:
     return f"Started broker {broker}."
 
 
-@action("cluster.start()", is_fault=True)
+@action("{cluster}.start()", is_fault=True)
 def start_all(source: Source) -> str:
     """Start all brokers that are down, at once."""
     with _clicked(source, start_all) as cluster:
@@ -81,7 +81,7 @@ def start_all(source: Source) -> str:
     return "Started all brokers at once, because one alone would have had no majority."
 
 
-@action("cluster.broker({broker}).pause()", is_fault=True)
+@action("{cluster}.broker({broker}).pause()", is_fault=True)
 def pause(source: Source, broker: int) -> str:
     """Suspend a broker as SIGSTOP does."""
     with _clicked(source, pause, broker=broker) as cluster:
@@ -89,7 +89,7 @@ def pause(source: Source, broker: int) -> str:
     return f"Paused broker {broker}. The others notice that when its session ends."
 
 
-@action("cluster.broker({broker}).resume()", is_fault=True)
+@action("{cluster}.broker({broker}).resume()", is_fault=True)
 def resume_broker(source: Source, broker: int) -> str:
     """Let a paused broker continue."""
     with _clicked(source, resume_broker, broker=broker) as cluster:
@@ -97,18 +97,18 @@ def resume_broker(source: Source, broker: int) -> str:
     return f"Resumed broker {broker}."
 
 
-@action("cluster.partition([{broker}], {others})", is_fault=True)
+@action("{cluster}.partition([{broker}], {others})", is_fault=True)
 def cut(source: Source, broker: int) -> Outcome:
     """Cut the network between a broker and all others."""
     assert source.cluster is not None
     others = [one.id for one in source.cluster.brokers if one.id != broker]
     with _clicked(source, cut, broker=broker, others=others) as cluster:
         cluster.partition([broker], others)
-    python = cut.python({"broker": broker, "others": others})
+    python = cut.python({"broker": broker, "others": others}, source)
     return Outcome(f"Cut broker {broker} off from the others. Clients still reach it.", python)
 
 
-@action("cluster.delay({seconds})", is_fault=True)
+@action("{cluster}.delay({seconds})", is_fault=True)
 def delay(source: Source, seconds: float) -> str:
     """Delay the traffic between all brokers."""
     with _clicked(source, delay, seconds=seconds) as cluster:
@@ -116,7 +116,7 @@ def delay(source: Source, seconds: float) -> str:
     return f"Traffic between brokers is now delayed by {seconds:g} s."
 
 
-@action("cluster.heal()", is_fault=True)
+@action("{cluster}.heal()", is_fault=True)
 def heal(source: Source) -> str:
     """End all cuts, delays and faults of requests."""
     with _clicked(source, heal) as cluster:
@@ -124,7 +124,7 @@ def heal(source: Source) -> str:
     return "Ended all cuts, delays and faults of requests."
 
 
-@action("cluster.clock.advance(minutes={minutes})", is_fault=True)
+@action("{cluster}.clock.advance(minutes={minutes})", is_fault=True)
 def advance_clock(source: Source, minutes: float) -> str:
     """Move the brokers' clock forward."""
     if minutes > MOST_MINUTES:
@@ -134,7 +134,7 @@ def advance_clock(source: Source, minutes: float) -> str:
     return f"The brokers' clock has jumped by {minutes:g} min."
 
 
-@action("cluster.add_broker(rack={rack})", is_fault=True)
+@action("{cluster}.add_broker(rack={rack})", is_fault=True)
 def add_broker(source: Source, rack: str | None = None) -> str:
     """Start another broker."""
     with _clicked(source, add_broker, rack=rack) as cluster:

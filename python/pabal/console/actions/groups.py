@@ -27,7 +27,7 @@ def plan_text(moves: Iterable[tuple[TopicPartition, int | None, int]]) -> str:
     return json.dumps([(*place, before, after) for place, before, after in moves])
 
 
-@action("admin.alter_group_offsets({group}, {offsets})", is_dangerous=True)
+@action("{cluster}.admin().alter_group_offsets({group}, {offsets})", is_dangerous=True)
 def reset_group(source: Source, group: str, plan: str) -> Outcome:
     """Commit the offsets of a preview, unless the group has members or has moved since."""
     try:
@@ -52,12 +52,12 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
         admin.alter_group_offsets(group, offsets, timeout=TIMEOUT)
     return Outcome(
         f"Reset group {group} in {counted(len(offsets), 'partition', commas=True)}.",
-        reset_group.python({"group": group, "offsets": offsets}),
+        reset_group.python({"group": group, "offsets": offsets}, source),
         group_address(group),
     )
 
 
-@action("admin.delete_group({group})", is_dangerous=True)
+@action("{cluster}.admin().delete_group({group})", is_dangerous=True)
 def delete_group(source: Source, group: str, confirm: str) -> Outcome:
     """Delete a group with its offsets."""
     check_confirmed(group, confirm)

@@ -8,20 +8,23 @@ import shlex
 from pabal._base.plurals import counted
 from pabal.console.actions.action import Outcome, action
 from pabal.console.markup.record_fields import Header, has_damaged_name, headers_of
+from pabal.console.markup.record_views import View, view_of
 from pabal.console.page_request import address
 from pabal.console.readings.conventions import Draft, encoded, partition_of
-from pabal.console.readings.searches import Searches, records_at
+from pabal.console.readings.searches import Searches, all_matches, records_at
 from pabal.console.source import TIMEOUT, Source
 from pabal.producer import Producer
-from pabal.records import Record, json_of_record
+from pabal.records import Record, json_of_bytes, json_of_record
+from pabal.search.decoding import decoder_for
 
 __all__ = ["cancel_search", "download_record", "export_records", "resend_record", "send_record"]
 
 _LARGEST_REQUEST = 100 << 20  # The topic's own limit decides.
 _LONGEST_PYTHON = 2000
+_PRODUCER = "with {cluster}.producer() as producer:\n    "
 
 
-@action("producer.send({topic}, {value}, key={key}, headers={headers})")
+@action(_PRODUCER + "producer.send({topic}, {value}, key={key}, headers={headers})")
 def send_record(
     source: Source,
     topic: str,
@@ -39,7 +42,11 @@ def send_record(
     return _send(source, topic, partition, key_bytes, value_bytes, headers_of(headers))
 
 
-@action("producer.send({topic}, r.value, key=r.key, headers=r.headers, partition={partition})")
+@action(
+    "r = {cluster}.topic({topic}).search(start={{{partition}: {offset}}}, limit=1)[0]\n"
+    + _PRODUCER
+    + "producer.send({topic}, r.value, key=r.key, headers=r.headers, partition={partition})"
+)
 def resend_record(source: Source, topic: str, partition: int, offset: int) -> Outcome:
     """Append a copy of a record to its partition, with the time of now."""
     record = _record(source, topic, partition, offset)
@@ -54,21 +61,28 @@ def download_record(source: Source, topic: str, partition: int, offset: int, par
     record = _record(source, topic, partition, offset)
     name = f"{topic}-{partition}-{offset}"
     if part not in ("key", "value"):
-        return _exported(source, [record], topic, name)
+        return _exported(source, [record], topic, name, "Exported 1 record")
     data = getattr(record, part) or b""
     message = f"Downloaded {counted(len(data), 'byte', commas=True)}."
     return Outcome(message, file=(f"{name}.{part}", data))
 
 
 @action("", writes=False)
-def export_records(source: Source, search: int) -> Outcome:
-    """Download the records that a search shows, in the order in which they were appended."""
+def export_records(source: Source, search: int, decodes: int = 0) -> Outcome:
+    """Download the matches of all pages of a search, in the order in which they were appended."""
     _, shown = source.kept(Searches).find(search)
-    records = [row.record for row in shown.rows]
-    topic = shown.query.topic
-    return _exported(
-        source, records if shown.query.order == "oldest" else records[::-1], topic, topic
+    records, lack = all_matches(source, shown)
+    topic, done = shown.query.topic, f"Exported {counted(len(records), 'record', commas=True)}"
+    if not decodes:
+        return _exported(source, records, topic, topic, done + lack)
+    decoder = decoder_for(topic, source.registry)
+    lines = "".join(
+        f'{{"partition": {one.partition}, "offset": {one.offset}, "timestamp": {one.timestamp}, '
+        f'"key": {_json(view_of(one, "key", "", decoder))}, '
+        f'"value": {_json(view_of(one, "value", "", decoder))}}}\n'
+        for one in records
     )
+    return Outcome(f"{done}{lack}.", file=(f"{topic}-decoded.jsonl", lines.encode()))
 
 
 @action("", writes=False)
@@ -85,12 +99,18 @@ def _record(source: Source, topic: str, partition: int, offset: int) -> Record:
     raise ValueError(f"{topic}-{partition} has no record at offset {offset}")
 
 
-def _exported(source: Source, records: list[Record], topic: str, name: str) -> Outcome:
-    lines = "".join(f"{json.dumps(json_of_record(record))}\n" for record in records)
+def _json(view: View) -> str:
+    if view.kind == "json":
+        return view.one_line()
+    return json.dumps(json_of_bytes(view.data), ensure_ascii=False)
+
+
+def _exported(source: Source, records: list[Record], topic: str, name: str, done: str) -> Outcome:
+    lines = "".join(f"{json.dumps(json_of_record(one), ensure_ascii=False)}\n" for one in records)
     is_changed = any(has_damaged_name(record.headers) for record in records)
     change = ", with \N{REPLACEMENT CHARACTER} where a header's name is not UTF-8" * is_changed
     return Outcome(
-        f"Exported {counted(len(records), 'record')}{change}. This command sends them again:",
+        f"{done}{change}. This command sends them again:",
         python=f"pabal produce {topic} {name}.jsonl --format json -b {shlex.quote(source.servers)}",
         file=(f"{name}.jsonl", lines.encode()),
     )
@@ -130,7 +150,8 @@ def _send(
     source.kept(Searches).change_count += 1
     given = {"key": key, "headers": headers or None, "partition": partition}
     options = "".join(f", {name}={one!r}" for name, one in given.items() if one is not None)
-    python = f"producer.send({topic!r}, {value!r}{options})"
+    python = _PRODUCER.format(cluster=source.python())
+    python += f"producer.send({topic!r}, {value!r}{options})"
     return Outcome(
         f"Sent to partition {sent.partition} at offset {sent.offset}. {reason}".strip(),
         python=python if len(python) <= _LONGEST_PYTHON else "",

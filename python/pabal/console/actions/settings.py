@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
+from pabal._requests.topic_notices import described
+from pabal.admin import client_of
 from pabal.console.actions.action import Outcome, action
 from pabal.console.source import TIMEOUT, Source
 
-__all__ = ["change_secret", "change_setting", "take_back_setting"]
+__all__ = ["change_secret", "change_setting", "idle_retention", "take_back_setting"]
 
 
-@action("admin.alter_configs({kind}, {owner}, {{{name}: {value}}})")
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: {value}}})")
 def change_setting(
     source: Source, kind: str, owner: str, name: str, value: str, back: str
 ) -> Outcome:
     """Set a value."""
-    return Outcome(f"Changed {_alter(source, kind, owner, name, value)}.", go=back)
+    message = f"Changed {_alter(source, kind, owner, name, value)}."
+    return Outcome(message + idle_retention(source, owner, [name] * (kind == "topic")), go=back)
 
 
-@action("admin.alter_configs({kind}, {owner}, {{{name}: secret}})")
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: secret}})")
 def change_secret(
     source: Source, kind: str, owner: str, name: str, value: str, back: str
 ) -> Outcome:
@@ -28,10 +32,21 @@ def change_secret(
     return Outcome(f"Changed {_alter(source, kind, owner, name, value)}.", go=back)
 
 
-@action("admin.alter_configs({kind}, {owner}, {{{name}: None}})")
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: None}})")
 def take_back_setting(source: Source, kind: str, owner: str, name: str, back: str) -> Outcome:
     """Let the next value apply: that of the brokers, of their file, or the default."""
     return Outcome(f"Took back {_alter(source, kind, owner, name, None)}.", go=back)
+
+
+def idle_retention(source: Source, topic: str, names: Iterable[str]) -> str:
+    """Return a further sentence if a topic ignores the retention that is among these settings."""
+    if not any(name.startswith("retention.") for name in names):
+        return ""
+    with source.admin() as admin:
+        policy = described(client_of(admin), "cleanup.policy", topic)
+    if policy is None or "delete" in policy:
+        return ""
+    return " The retention has no effect until cleanup.policy includes delete."
 
 
 def _alter(source: Source, kind: str, owner: str, name: str, value: str | None) -> str:

@@ -7,15 +7,17 @@ from pabal._base.arguments import topic_name, whole
 from pabal._base.plurals import counted
 from pabal.admin import client_of
 from pabal.console.actions.action import Outcome, action, check_confirmed
+from pabal.console.actions.settings import idle_retention
 from pabal.console.page_request import address
 from pabal.console.readings.searches import Searches
 from pabal.console.source import TIMEOUT, Source
+from pabal.errors import TopicAlreadyExistsError
 from pabal.tables.clearing import clear
 
 __all__ = ["add_partitions", "clear_topic", "create_topic", "delete_topic"]
 
 
-@action("admin.create_topic({name}, {partitions}, {replication}, config={settings})")
+@action("{cluster}.admin().create_topic({name}, {partitions}, {replication}, config={settings})")
 def create_topic(
     source: Source,
     name: str,
@@ -25,15 +27,22 @@ def create_topic(
 ) -> Outcome:
     """Create a topic. ``settings`` are the lines of a properties file."""
     config = _core.parse_properties(settings.encode())
-    with source.admin() as admin:
-        admin.create_topic(
-            topic_name(name), partitions, replication, config=config, timeout=TIMEOUT
-        )
+    try:
+        with source.admin() as admin:
+            admin.create_topic(
+                topic_name(name), partitions, replication, config=config, timeout=TIMEOUT
+            )
+    except TopicAlreadyExistsError:  # Its text names the arguments of the call.
+        raise ValueError(f"topic {name} already exists; choose another name") from None
     given = {"name": name, "partitions": partitions, "replication": replication, "settings": config}
-    return Outcome(f"Created topic {name}.", create_topic.python(given), address("topics", name))
+    return Outcome(
+        f"Created topic {name}.{idle_retention(source, name, config)}",
+        create_topic.python(given, source),
+        address("topics", name),
+    )
 
 
-@action("admin.create_partitions({topic}, {total})")
+@action("{cluster}.admin().create_partitions({topic}, {total})")
 def add_partitions(source: Source, topic: str, total: int) -> str:
     """Give a topic more partitions."""
     with source.admin() as admin:
@@ -41,7 +50,7 @@ def add_partitions(source: Source, topic: str, total: int) -> str:
     return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
 
 
-@action("pabal.Cluster.connect(servers).topic({topic}).clear()", is_dangerous=True)
+@action("{cluster}.topic({topic}).clear()", is_dangerous=True)
 def clear_topic(source: Source, topic: str, confirm: str) -> str:
     """Delete the records of a topic."""
     check_confirmed(topic, confirm)
@@ -51,7 +60,7 @@ def clear_topic(source: Source, topic: str, confirm: str) -> str:
     return f"Deleted all records of {topic}."
 
 
-@action("admin.delete_topic({topic})", is_dangerous=True)
+@action("{cluster}.admin().delete_topic({topic})", is_dangerous=True)
 def delete_topic(source: Source, topic: str, confirm: str) -> Outcome:
     """Delete a topic with its records."""
     check_confirmed(topic, confirm)

@@ -16,7 +16,9 @@ def button(visit: Visit, label: str, action: Action, /, **arguments: object) -> 
     """Return a button that runs an action; nothing if the console may not."""
     if not action.is_allowed(visit.source):
         return None
-    press = tag("button", label, title=action.python(arguments) or None)
+    press = tag("button", label)
+    if python := action.python(arguments, visit.source):
+        press.set("title", python)  # `tag` would escape its line ends.
     return tag("form", press, class_="button", **target(action, arguments))
 
 
@@ -25,10 +27,11 @@ def form(visit: Visit, label: str, action: Action, /, *fields: Child, **argument
     if not action.is_allowed(visit.source):
         return None
     press = tag("button", label, class_="danger" if action.is_dangerous else "primary")
+    python = tag("pre", action.python(arguments, visit.source), class_="python")
     return tag(
         "form",
         tag("div", fields, class_="fields"),
-        tag("div", press, tag("code", action.python(arguments)), class_="submit"),
+        tag("div", press, python, class_="submit"),
         class_="form",
         **target(action, arguments),
     )
@@ -76,5 +79,5 @@ def copy_button(label: str, text: str) -> Element:
 def target(action: Action, arguments: Mapping[str, object]) -> dict[str, str]:
     """Return the attributes with which a form runs an action."""
     # As JSON of texts, which neither the HTML parser nor JavaScript's numbers can change.
-    texts = {name: str(value) for name, value in arguments.items()}
+    texts = {name: str(value) for name, value in arguments.items() if value is not None}
     return {"data_action": action.name, "data_arguments": json.dumps(texts)}

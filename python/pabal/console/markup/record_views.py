@@ -26,6 +26,7 @@ FORMATS = {
 MOST_SHOWN = 64 << 10  # Bytes.
 
 _TOKEN = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"(?:\s*:)?|\[\s*\]|\{\s*\}|[][{},]|[^][{},\s]+')
+_ESCAPE = re.compile(r"\\\\|(?:\\u[dD][89abAB][0-9a-fA-F]{2})?\\u[0-9a-fA-F]{4}")
 _MOST_INDENT = 32
 _LARGEST_COUNT = 1 << 24  # From here on, eight bytes may be a schema's id and its data.
 _HEX_COLUMNS = 16
@@ -49,10 +50,14 @@ class View:
             return tag("code", self.data.decode(), tag("small", f" {self.label}"))
         start = self.data[: 16 * length]
         text = start.hex(" ") if self.kind == "hex" else _text(start)
-        if self.kind == "json":  # There, line ends stand only between tokens.
-            text = re.sub(r"\s*\n\s*", " ", text)
+        if self.kind == "json":
+            text = _one_line(text)
         is_cut = len(text) > length or len(self.data) > 16 * length
         return tag("code", marked(text[:length]), is_cut and "…")
+
+    def one_line(self) -> str:
+        """Return all of a JSON text, without line ends."""
+        return _one_line(_text(self.data or b""))
 
     def block(self) -> Element:
         """Return the first 64 KiB."""
@@ -128,6 +133,21 @@ def _text(data: bytes) -> str:
     return data.decode(errors="surrogateescape")
 
 
+def _one_line(text: str) -> str:
+    """In JSON, line ends stand only between tokens."""
+    return _unescaped(re.sub(r"\s*[\r\n]\s*", " ", text))
+
+
+def _unescaped(text: str) -> str:
+    """Returns JSON in which the letters beyond ASCII stand for themselves, if they are visible."""
+
+    def letter_of(escape: re.Match[str]) -> str:
+        letter: str = json.loads(f'"{escape[0]}"')
+        return letter if letter.isprintable() and not letter.isascii() else escape[0]
+
+    return _ESCAPE.sub(letter_of, text)
+
+
 def _escape(letter: str) -> str:
     code = ord(letter)
     if 0xDC80 <= code <= 0xDCFF:
@@ -159,10 +179,10 @@ def _indented(text: str, most: int) -> Iterator[Child]:
             yield token[0] + token[-1]
         elif token[-1] == ":":
             name = token[:-1].rstrip()[: most - match.start()]
-            yield [tag("span", marked(name), class_="name"), ": "]
+            yield [tag("span", marked(_unescaped(name)), class_="name"), ": "]
         else:
             kind = "string" if token[0] == '"' else "literal"
-            yield tag("span", marked(token[: most - match.start()]), class_=kind)
+            yield tag("span", marked(_unescaped(token[: most - match.start()])), class_=kind)
 
 
 def _hex_lines(data: bytes) -> Iterator[str]:

@@ -24,7 +24,8 @@ from pabal.console.page_request import Visit, address
 from pabal.console.pages.frame import Page
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings import subjects
-from pabal.console.readings.worker_groups import STANDALONE, WorkerGroup, find_groups, worker_group
+from pabal.console.readings.worker_groups import WorkerGroup, worker_group
+from pabal.health.connectors import STANDALONE, find_groups
 
 if TYPE_CHECKING:
     from pabal.connect import ConnectorStatus, TaskStatus
@@ -58,6 +59,10 @@ def connectors(visit: Visit) -> Page:
 
 def _title(group: str) -> str:
     return "Workers without a group" if group == STANDALONE else f"Worker group {group}"
+
+
+def _argument(group: str) -> str | None:
+    return None if group == STANDALONE else group
 
 
 def _others(visit: Visit, foreign: list[str]) -> Child:
@@ -157,7 +162,7 @@ def _buttons(visit: Visit, group: str, status: ConnectorStatus) -> Child:
     if status.target != "RUNNING":
         switch = ("Resume", actions.resume_connector)
     buttons = (
-        button(visit, label, action, group=group, name=status.name)
+        button(visit, label, action, group=_argument(group), name=status.name)
         for label, action in (switch, ("Restart", actions.restart_connector))
     )
     return tag("div", buttons, class_="row switches")
@@ -174,7 +179,9 @@ def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
         Column("Lag", lambda task: task.lag, _lag, is_number=True),
     ]
     if len(status.tasks) > 1 and not visit.source.read_only:
-        restart = partial(button, visit, "Restart task", actions.restart_task, group=group)
+        restart = partial(
+            button, visit, "Restart task", actions.restart_task, group=_argument(group)
+        )
         columns.append(
             Column(
                 "Action", cell=lambda task: restart(name=status.name, task=task.id), is_number=True

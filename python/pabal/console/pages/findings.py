@@ -10,9 +10,13 @@ from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.parts import Tone, badge, duration_text, link, muted
 from pabal.console.page_request import Visit, address
 from pabal.console.readings import subjects
+from pabal.console.readings.worker_groups import worker_group
 from pabal.console.watch import Seen
-from pabal.health.finding import SCOPE, Finding, unchecked
+from pabal.health.connectors import find_groups, of_connectors
+from pabal.health.finding import SCOPE, Finding, named, unchecked
 from pabal.health.findings import findings_of
+from pabal.health.lag import Groups
+from pabal.health.progress import may_be_stuck
 
 __all__ = ["OLD_SECONDS", "finding_list", "findings_panel"]
 
@@ -43,7 +47,11 @@ def _findings(visit: Visit) -> Child:
         "settings": visit.peek(subjects.settings),
         "transactions": visit.peek(subjects.transactions),
     }
-    found = findings_of(layout, **{name: one.value for name, one in seen.items()})
+    values, others = {name: one.value for name, one in seen.items()}, []
+    for group in find_groups(layout.topics)[0]:
+        seen[f"the {group} workers"] = workers = visit.peek(worker_group, group, None)
+        others += of_connectors(group, workers.value.statuses.values()) if workers.value else []
+    found = findings_of(layout, others=others, **values)
     if failed := {name: str(one.error) for name, one in seen.items() if one.error}:
         found += unchecked("reading", ", ".join(failed), "cluster", failed.values())
     pending = ", ".join(name for name, one in seen.items() if one.is_pending or one.is_overdue)
@@ -52,21 +60,32 @@ def _findings(visit: Visit) -> Child:
     needed = [one for one in found if one.severity in ("problem", "warning")]
     notes = [one for one in found if one.severity == "note"]
     skipped = [one for one in found if one.severity == "unchecked"]
+    watched = _watched(values["groups"], needed)
     if needed:
         head = [tag("h2", "Needs attention"), finding_list(needed)]
     else:
-        is_sure = not skipped and not pending
+        is_sure = not (skipped or pending or watched)
         words = "Nothing needs attention." if is_sure else "Nothing found in what was checked."
         head = [tag("p", words, class_="verdict good" if is_sure else "verdict plain")]
     summary = f"{len(skipped)} {'check is' if len(skipped) == 1 else 'checks are'} incomplete"
     return [
         head,
         bool(notes) and finding_list(notes),
+        watched and tag("p", f"Still watching whether {watched} will commit: old records wait."),
         muted(f"{SCOPE} "),
         pending and muted(f"Still checking {pending}…"),
         age > OLD_SECONDS and muted(f" The oldest check was {duration_text(age)} ago."),
         bool(skipped) and tag("details", tag("summary", summary), finding_list(skipped)),
     ]
+
+
+def _watched(groups: Groups | None, findings: Iterable[Finding]) -> str:
+    """It takes a while to tell a member that hangs from one that is about to commit."""
+    if groups is None:
+        return ""
+    known = {one.name for one in findings if one.kind == "group"}
+    others = (group for name, group in groups.groups.items() if name not in known)
+    return named([f"group {group.id}" for group in others if may_be_stuck(group, groups)])
 
 
 def finding_list(findings: Iterable[Finding], *, with_links: bool = True) -> Element:
@@ -94,4 +113,5 @@ def _link(finding: Finding) -> Child:
         return link("See groups", address("groups", **{"groups.sort": "state"}))
     if not name or kind == "transaction":
         return link(f"See {kind}s", address(f"{kind}s"))
-    return link(f"See {kind}", address(f"{kind}s", name))
+    segments = name.split("/", 1) if kind == "connector" else [name]
+    return link(f"See {kind}", address(f"{kind}s", *segments))

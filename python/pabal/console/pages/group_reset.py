@@ -11,7 +11,7 @@ from pabal._base.plurals import counted
 from pabal.console.actions.groups import group_address, plan_text, reset_group
 from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, form, query_form
-from pabal.console.markup.parts import NOTHING, empty, figures, link, muted, notice
+from pabal.console.markup.parts import NOTHING, empty, figures, link, muted, notice, time_text
 from pabal.console.markup.tables import Column, table
 from pabal.console.page_request import Visit
 from pabal.console.pages import group_parts as parts
@@ -39,10 +39,13 @@ class _Move(NamedTuple):
     unread: int  # The offsets from `after` on.
 
 
+class _Plan(NamedTuple):
+    target: str  # A time is spelled out, with its zone.
+    moves: tuple[_Move, ...]
+
+
 @subject(every=None)
-def _preview(
-    reading: Reading, group: str, topics: tuple[str, ...], to: str, _turn: str
-) -> tuple[_Move, ...]:
+def _preview(reading: Reading, group: str, topics: tuple[str, ...], to: str, _turn: str) -> _Plan:
     """It is read once, so that it cannot change between the viewer's look and click."""
     admin, place = reading.answering_admin(), parse_place(to.strip())
     before = admin.list_group_offsets(group, timeout=TIMEOUT)
@@ -60,7 +63,9 @@ def _preview(
         skipped = None if old is None else new - min(max(old, start), end)
         return _Move(at, old, new, skipped, end - new)
 
-    return tuple(map(move, sorted(after)))
+    if isinstance(place, datetime):
+        to = time_text(place.timestamp(), "%Y-%m-%d %H:%M:%S %Z")
+    return _Plan(to, tuple(map(move, sorted(after))))
 
 
 def reset_form(visit: Visit, group: GroupState) -> Child:
@@ -107,9 +112,11 @@ def reset_page(visit: Visit, group: str) -> Page:
 
 def _planned(visit: Visit, group: GroupState) -> Child:
     topic, to, turn = (visit.query.get(name, "") for name in ("topic", "to", "turn"))
-    moves = visit.get(_preview, group.id, (topic,) if topic else tuple(group.topics), to, turn)
+    topics = (topic,) if topic else tuple(group.topics)
+    target, moves = visit.get(_preview, group.id, topics, to, turn)
     shifts = [move.skipped or 0 for move in moves]
     totals = {
+        "Moves to": target,
         "Read again": _at_most(-shift for shift in shifts),
         "Skipped": _at_most(shifts),
         "Partitions that move": f"{sum(m.before != m.after for m in moves):,} of {len(moves):,}",
@@ -153,4 +160,5 @@ def _button(visit: Visit, group: GroupState, moves: tuple[_Move, ...]) -> Child:
         count = counted(len(members), "member")
         return notice("warn", f"The group has {count}. Stop them, then preview again.")
     plan = plan_text((move.place, move.before, move.after) for move in moves)
-    return form(visit, "Reset to these offsets", reset_group, group=group.id, plan=plan)
+    reset = form(visit, "Reset to these offsets", reset_group, group=group.id, plan=plan)
+    return tag("div", reset, data_preview=True)  # After a change of the fields, it previews again.

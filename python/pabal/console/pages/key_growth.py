@@ -48,6 +48,9 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
     if not (typed.isdecimal() and len(typed) < 10 and 1 <= int(typed) <= _MOST_PARTITIONS):
         problem = f"Partitions must be a whole number from 1 to {_MOST_PARTITIONS:,}."
         return question, notice("bad", problem)
+    if int(typed) < asked.partition_count:
+        problem = f"A topic cannot lose partitions, and this one has {asked.partition_count:,}."
+        return question, notice("bad", problem)
     if named not in HASHES:
         return question, notice("bad", f"The partitioner must be one of {', '.join(HASHES)}.")
     partitioner = next(filter(named.__eq__, HASHES))  # The same, with its type.
@@ -67,8 +70,6 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
             f"Both charts assume that all producers use {HASHES[partitioner][0]}. "
             "The records in the sample lie differently."
         ),
-        seen.value.after.partitions < asked.partition_count
-        and footnote("A topic cannot lose partitions: this would take a new topic."),
     ]
 
 

@@ -28,6 +28,7 @@ from pabal.console.readings.searches import (
 )
 from pabal.display import size_text
 from pabal.health.finding import named
+from pabal.registry_client import urls_of
 from pabal.search import FilterError
 
 __all__ = ["ROUTES"]
@@ -100,6 +101,15 @@ def _results(visit: Visit, query: Query, version: int) -> Child:
         )
         return [notice("bad", str(error)), place]
     report = found.report
+    lacks_field = any(note.startswith("No record that was read has") for note in report.notes)
+    if query.may_be_text and (lacks_field or report.filter_error):
+        quoted = f'"{query.where.strip()}"'
+        return notice(
+            "bad",
+            "These words read as a condition on fields that the records do not have. "
+            "To find them as a text, put them in quotes: ",
+            link(quoted, visit.here(where=quoted, run=None)),
+        )
     if report.ending is None:
         visit.interval = 0.5 if query.order == "live" else 0.25
     problems = Counter(row.problem for row in found.rows if row.problem)
@@ -136,20 +146,21 @@ def _status(visit: Visit, found: Results) -> Child:
     is_live, is_running = query.order == "live", report.ending is None
     count = max(report.match_count, len(found.rows))
     read = f"{counted(report.read_count, 'record', commas=True)} ({size_text(report.read_bytes)})"
+    has_part = not is_live and report.ending != "end" and bool(query.where or query.key)
     if query.where or query.key:
-        summary = f"{counted(count, 'match', 'matches', commas=True)} in {read}"
+        # A search reads ahead, so its count of records would not fit the part that it has done.
+        summary = counted(count, "match", "matches", commas=True) + f" in {read}" * (not has_part)
     else:
         summary = counted(count, "record", commas=True)
     if query.condition not in (None, query.where):
         summary += ", for this text in the key or value"
     if count > len(found.rows):
         summary += f"; the latest {len(found.rows)} are shown"
-    has_part = not is_live and not report.is_complete and bool(query.where or query.key)
     return tag(
         "div",
         badge(*_state(found)),
         tag("span", summary),
-        has_part and muted(f"{int(100 * report.fraction)}% read", meter(report.fraction)),
+        has_part and muted(f"{int(100 * report.fraction)}% searched", meter(report.fraction)),
         not is_running and muted(f"at {time_text(found.id / 1e6, '%H:%M:%S')}"),
         found.is_outdated
         and [
@@ -158,7 +169,11 @@ def _status(visit: Visit, found: Results) -> Child:
         ],
         tag(
             "div",
-            bool(found.rows) and button(visit, "Export", export_records, search=found.id),
+            bool(found.rows)
+            and [
+                button(visit, "Export", export_records, search=found.id),
+                button(visit, "Export decoded", export_records, search=found.id, decodes=1),
+            ],
             is_running and button(visit, "Stop", cancel_search, search=found.id),
             class_="row",
         ),
@@ -221,10 +236,11 @@ def _foot(visit: Visit, found: Results) -> Child:
     options = query._replace(rest="").options()
     if where and any(row.is_unwrapped for row in found.rows):
         options["unwrap"] = True
+    if visit.source.registry:
+        options["registry"] = urls_of(visit.source.registry)
     arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
     call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"
-    cluster = "pabal.Cluster.connect(servers)" if visit.source.cluster is None else "cluster"
-    python = f"{cluster}.topic({query.topic!r}).{call}"
+    python = f"{visit.source.python()}.topic({query.topic!r}).{call}"
     is_oldest = query.order == "oldest"
     has_more = (
         report.ending and query.order != "live" and report.rest.keys() - report.problems.keys()

@@ -93,6 +93,7 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
         return empty("The broker lists no settings.")
     may_change = change_setting.is_allowed(visit.source)
     edited = visit.query.get("edit")
+    deletes = "cleanup.policy" not in entries or "delete" in (entries["cleanup.policy"].value or "")
 
     def name(row: _Row) -> Child:
         if not may_change or row[1].read_only:
@@ -102,7 +103,9 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
     def value(row: _Row) -> Child:
         if may_change and row[0] == edited and not row[1].read_only:
             return _editor(visit, kind, owner, *row)
-        return _value(row[0], row[1].value, row[1].sensitive)
+        is_idle = kind == "topic" and row[0].startswith("retention.") and not deletes
+        shown = _value(row[0], row[1].value, row[1].sensitive)
+        return shown, is_idle and [" ", badge("warn", "no effect: cleanup.policy lacks delete")]
 
     def source(row: _Row) -> Child:
         text = _source_text(row[1].source)

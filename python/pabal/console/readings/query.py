@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from pabal._base.positions import position_in
+from pabal._base.positions import bounds, position_in
 from pabal.console.markup.record_views import FORMATS
 from pabal.search.language import as_filter, parse
 from pabal.search.number_keys import typed_key
@@ -42,6 +42,12 @@ class Query(NamedTuple):
         """The filter, also for words that were typed in its place."""
         return as_filter(self.where) if self.where.strip() else None
 
+    @property
+    def may_be_text(self) -> bool:
+        """Whether the filter is a condition of plain words, such as ``not found``."""
+        is_plain = re.fullmatch(r"[\w\s.,-]+", self.where) and self.condition == self.where
+        return bool(is_plain) and not re.search(r"\bis (not )?(None|null)\b", self.where)
+
     def fields(self) -> list[str]:
         """Return the columns that were chosen, or else the fields that the filter reads."""
         chosen = [name for one in self.columns.split(",") if (name := one.strip())]
@@ -74,6 +80,15 @@ class Query(NamedTuple):
             "order": self.order or None,
             "isolation_level": "read_uncommitted" if self.aborted else None,
         }
+        # The errors of a search would name its arguments instead of the fields.
+        if self.order == "live" and options["until"] is not None:
+            raise ValueError("a live search has no end: clear Until, or choose another order")
+        try:
+            bounds(options["since"], options["until"])
+        except ValueError as error:
+            raise ValueError(
+                str(error).replace("since", "From").replace("until", "Until")
+            ) from None
         return {name: value for name, value in options.items() if value is not None}
 
     @staticmethod

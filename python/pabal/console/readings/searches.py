@@ -26,11 +26,12 @@ from pabal.search import Report, Search
 from pabal.search.decoding import RecordDecoder, decoder_for
 from pabal.search.merging import size_of
 
-__all__ = ["Results", "Row", "Searches", "records_at", "results", "unwrapped"]
+__all__ = ["Results", "Row", "Searches", "all_matches", "records_at", "results", "unwrapped"]
 
 PAGE_COUNT = 50
 
 _PAGE_BYTES = 16 << 20
+_EXPORT_BYTES, _EXPORT_COUNT, _EXPORT_SECONDS = 64 << 20, 200_000, 60.0
 _KEPT_COUNT = 16
 _INTERVAL = 0.2  # Seconds between two results of a running search.
 
@@ -121,6 +122,46 @@ def records_at(
     return found
 
 
+def all_matches(source: Source, shown: Results) -> tuple[list[Record], str]:
+    """Return the matches of all pages, the oldest first, and a clause about missing ones."""
+    query, report = shown.query, shown.report
+    records = [row.record for row in shown.rows]
+    if query.order == "live":
+        is_cut = report.match_count > len(records)
+        return records[::-1], f", the latest of {report.match_count:,}" * is_cut
+    if query.rest or not report.is_complete:
+        running = _new_search(source, query._replace(rest=""), _EXPORT_COUNT, _EXPORT_BYTES)
+        records, deadline = [], real_time.monotonic() + _EXPORT_SECONDS
+        for record in running.steps():
+            if record is not None:
+                records.append(record)
+            elif real_time.monotonic() > deadline:
+                running.cancel()
+        report = running.report
+    lack = ""
+    if report.ending != "end":
+        lack = f", only the {query.order or 'newest'}; pabal consume can save all"
+    elif not report.is_complete:
+        lack = ", but some records could not be searched"
+    return records if query.order == "oldest" else records[::-1], lack
+
+
+def _new_search(
+    source: Source, query: Query, limit: int | None = None, max_bytes: int | None = None
+) -> Search:
+    return Search(
+        topic=query.topic,
+        where=query.condition,
+        unwrap=query.unwraps and bool(query.filtered_fields()),
+        limit=limit,
+        max_bytes=max_bytes,
+        registry=source.registry,
+        timeout=TIMEOUT,
+        **query.options(),
+        **source.connection,
+    )
+
+
 @progressive(every=2.0)
 def results(
     reading: Reading, query: Query, screen: Screen, _version: int
@@ -159,17 +200,8 @@ def _search(
 ) -> Generator[Results, None, None]:
     source, searches = reading.source, reading.source.kept(Searches)
     is_live = query.order == "live"
-    running = Search(
-        topic=query.topic,
-        where=query.condition,
-        unwrap=query.unwraps and bool(query.filtered_fields()),
-        limit=None if is_live else PAGE_COUNT,
-        max_bytes=None if is_live else _PAGE_BYTES,
-        registry=source.registry,
-        timeout=TIMEOUT,
-        **query.options(),
-        **source.connection,
-    )
+    room = {} if is_live else {"limit": PAGE_COUNT, "max_bytes": _PAGE_BYTES}
+    running = _new_search(source, query, **room)
     search_id = int(real_time.since_1970() * 1e6)
     decoder, wanted = decoder_for(query.topic, source.registry), query.fields()
     unwrapper = Unwrapper(source.registry) if query.unwraps else None

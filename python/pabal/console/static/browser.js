@@ -7,6 +7,10 @@ const TOKEN = `pabal-token ${location.pathname}`; // Behind a proxy, consoles sh
 const TAB = String(Math.random());
 const RETRY_SECONDS = 2;
 const PATIENCE_MS = 10000; // A suspended process or a dead tunnel refuses nothing.
+const UNKNOWN_OUTCOME =
+  "The console's answer was lost, so this may have been done. Check before you press again.";
+
+class NoAnswer extends Error {}
 
 let shown = { address: "", version: "" };
 let turn = 0; // Counts the refreshes, so that an answer that was overtaken is ignored.
@@ -23,9 +27,9 @@ async function post(path, message, signal) {
   const headers = { "Pabal-Token": localStorage.getItem(TOKEN) ?? "" };
   const body = JSON.stringify({ ...message, tab: TAB });
   const response = await fetch(path, { method: "POST", headers, body, signal })
-    .catch(() => Promise.reject(new Error("the console does not answer; is it still running?")));
+    .catch(() => Promise.reject(new NoAnswer("the console does not answer; is it still running?")));
   const answer = await response.json().catch(() => {
-    throw new Error(`a proxy answers with ${response.status}; is the console still running?`);
+    throw new NoAnswer(`a proxy answers with ${response.status}; is the console still running?`);
   });
   if (!response.ok) throw new Error(answer.message);
   return answer;
@@ -36,6 +40,11 @@ async function logIn() {
   const [, kind, secret] = /^#(token|code)=([\w-]+)$/.exec(location.hash) ?? [];
   if (!kind) return;
   history.replaceState(null, "", "#/");
+  if (kind === "token" && localStorage.getItem(TOKEN)) {
+    // The address may be that of an earlier console at this port.
+    const isLoggedIn = await post("page", { address: "#/", version: "" }).catch(() => false);
+    if (isLoggedIn) return;
+  }
   const token = kind === "token" ? secret : (await post("token", { code: secret })).token;
   localStorage.setItem(TOKEN, token);
 }
@@ -75,6 +84,8 @@ const view = new View(document.body, {
   async act(name, fields) {
     try {
       return await post("action", { name, fields });
+    } catch (error) {
+      throw error instanceof NoAnswer ? new Error(UNKNOWN_OUTCOME) : error;
     } finally {
       refresh();
     }

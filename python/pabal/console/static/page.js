@@ -10,6 +10,8 @@
 
 const OUTCOME_MS = 8000;
 const TYPING_MS = 200;
+const REACTION_MS = 500; // A press that follows a change sooner was meant for what was there before.
+const SAME_PLACE_PIXELS = 16;
 
 /** @param {string} html */
 function parsed(html) {
@@ -96,6 +98,23 @@ function fieldsOf(form, button) {
 }
 
 /** @param {HTMLFormElement} form */
+function isEdited(form) {
+  const rendered = /** @type {HTMLFormElement} */ (form.cloneNode(true));
+  rendered.reset();
+  return JSON.stringify(fieldsOf(rendered)) !== JSON.stringify(fieldsOf(form));
+}
+
+/**
+ * A click by the keyboard has no position, but the focus never passes to a new button by itself.
+ * @param {MouseEvent} one
+ * @param {MouseEvent} other
+ */
+function areAtSamePlace(one, other) {
+  const distance = Math.hypot(one.clientX - other.clientX, one.clientY - other.clientY);
+  return one.target === other.target || (one.detail > 0 && distance < SAME_PLACE_PIXELS);
+}
+
+/** @param {HTMLFormElement} form */
 function addressOf(form) {
   const [path, query] = (form.dataset.go ?? "").split("?");
   const parameters = new URLSearchParams(query);
@@ -104,6 +123,17 @@ function addressOf(form) {
     else parameters.delete(name);
   }
   return String(parameters) ? `${path}?${parameters}` : path;
+}
+
+/**
+ * Resets a form, and takes the focus from its fields: Enter would send their defaults.
+ * @param {HTMLFormElement} form
+ */
+function clear(form) {
+  form.reset();
+  if (!form.contains(document.activeElement)) return;
+  form.tabIndex = -1;
+  form.focus({ preventScroll: true });
 }
 
 /**
@@ -126,6 +156,11 @@ export class View {
   #address = "";
   #outcomeTimer = 0;
   #typingTimer = 0;
+  /** @type {MouseEvent | null} Unless the viewer has typed since. */
+  #lastClick = null;
+  #changedAt = 0; // The time of the last click, or of its effect.
+  /** @type {HTMLFormElement | null} It has acted, and stays busy until the next page replaces it. */
+  #spent = null;
   #carrier;
 
   /**
@@ -151,6 +186,10 @@ export class View {
   show(address, html) {
     const [before, old] = [this.#address, this.#page.firstElementChild];
     this.#address = address;
+    if (before !== address) {
+      this.#changedAt = performance.now();
+      this.#release();
+    }
     if (!old || before.split("?")[0] !== address.split("?")[0]) {
       const hadFocus = this.#page.contains(document.activeElement);
       this.#page.replaceChildren(parsed(html));
@@ -170,12 +209,21 @@ export class View {
     if (this.#trouble.textContent !== text) this.#trouble.textContent = text;
   }
 
+  #release() {
+    this.#spent?.removeAttribute("aria-busy");
+    this.#spent = null;
+  }
+
   /** @param {MouseEvent} event */
   #clicked(event) {
     const target = /** @type {Element} */ (event.target);
-    // The second half of a double click would act again, or meet the button that came next.
-    const isRepeated = event.detail > 1 && !target.closest("[data-repeats]");
-    if (isRepeated && target.closest("[data-action] button")) event.preventDefault();
+    // A second press would act again, or meet the button that came next.
+    const isSoon = performance.now() < this.#changedAt + REACTION_MS;
+    const isSecond = isSoon && this.#lastClick && areAtSamePlace(event, this.#lastClick);
+    if ((isSecond || event.detail > 1) && target.closest("[data-action] button:not([data-repeats])")) {
+      return event.preventDefault();
+    }
+    [this.#lastClick, this.#changedAt] = [event, performance.now()];
     const address = target.closest('a[href^="#/"]')?.getAttribute("href");
     if (address && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
       event.preventDefault();
@@ -211,6 +259,8 @@ export class View {
   /** @param {Event} event */
   #typed(event) {
     const form = /** @type {HTMLInputElement} */ (event.target).form;
+    this.#lastClick = null;
+    this.#release();
     if (!form || !("live" in form.dataset)) return;
     clearTimeout(this.#typingTimer);
     const go = () => form.isConnected && this.#carrier.go(addressOf(form), true);
@@ -224,20 +274,26 @@ export class View {
     const name = form.dataset.action;
     if (!name) return this.#carrier.go(addressOf(form), false);
     if (form.ariaBusy && !event.submitter?.hasAttribute("data-repeats")) return;
+    if (form.closest("[data-preview]")) {
+      const question = /** @type {HTMLFormElement} */ (this.#page.querySelector("[data-go]"));
+      if (isEdited(question)) return this.#carrier.go(addressOf(question), false);
+    }
     form.ariaBusy = "true";
     try {
       const given = JSON.parse(form.dataset.arguments ?? "{}");
       const typed = fieldsOf(form);
       const outcome = await this.#carrier.act(name, { ...fieldsOf(form, event.submitter), ...given });
       const isSame = JSON.stringify(typed) === JSON.stringify(fieldsOf(form));
-      if (outcome.ok && isSame && !("keeps" in form.dataset)) form.reset();
+      if (outcome.go) this.#spent = form;
+      else if (outcome.ok && isSame && form.matches(".form")) clear(form);
       if (outcome.html) this.#tell(outcome.ok, parsed(outcome.html));
       if (outcome.file) download(outcome.file, outcome.base64 ?? "");
       if (outcome.go) this.#carrier.go(outcome.go, false);
     } catch (error) {
       this.#say(false, error instanceof Error ? error.message : String(error));
     } finally {
-      form.ariaBusy = null;
+      this.#changedAt = performance.now();
+      if (form !== this.#spent) form.ariaBusy = null;
     }
   }
 
@@ -257,12 +313,12 @@ export class View {
    * @param {Element} box
    */
   #tell(isGood, box) {
-    const clear = () => this.#outcome.replaceChildren();
+    const hide = () => this.#outcome.replaceChildren();
     const close = parsed('<button type="button" aria-label="Close">×</button>');
-    close.addEventListener("click", clear);
+    close.addEventListener("click", hide);
     box.append(close);
     this.#outcome.replaceChildren(box);
     clearTimeout(this.#outcomeTimer);
-    if (isGood) this.#outcomeTimer = setTimeout(clear, OUTCOME_MS);
+    if (isGood) this.#outcomeTimer = setTimeout(hide, OUTCOME_MS);
   }
 }

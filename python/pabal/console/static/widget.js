@@ -30,7 +30,7 @@ function render({ model, el }) {
   const notice = (now) => {
     isSlow = now;
     root.classList.toggle("ended", !hasKernel);
-    view.warn(model.get("trouble") || (!hasKernel ? NO_KERNEL : isSlow ? SLOW_ANSWER : ""));
+    view.warn(!hasKernel ? NO_KERNEL : isSlow ? SLOW_ANSWER : model.get("trouble"));
   };
   // The next page shows that the kernel is back, if only the connection was lost.
   const lose = () => {
@@ -89,7 +89,7 @@ function render({ model, el }) {
   });
   show();
   shownCount += 1;
-  send({ shown: true });
+  send({ shown: true, loaded: performance.timeOrigin });
   return () => send({ shown: --shownCount > 0 });
 }
 
