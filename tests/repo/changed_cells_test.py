@@ -123,3 +123,24 @@ def test_a_change_after_the_first_run_has_its_effect(name, old, new, effect, tmp
 
     assert re.search(effect, shown(after)), shown(after)
     assert not re.search(effect, shown(before))
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "later", "effect"),
+    [
+        ("07-connectors", "orders(1000)", "orders(10)", "agrees with the shop", "agrees with"),
+        ("09-queues", "worker_count = 6", "worker_count = 3", "barh", ""),
+    ],
+)
+def test_a_later_cell_works_after_a_change_of_an_early_one(name, old, new, later, effect, tmp_path):
+    notebook = read(name)
+    cells = code_cells(notebook)
+    (changed,) = [cell for cell in cells if old in cell.source]
+    (last,) = [index for index, cell in enumerate(cells) if later in cell.source]
+    again = [copy_of(changed, changed.source.replace(old, new)), copy_of(cells[last])]
+    notebook.cells = [*cells[: last + 1], *again]
+
+    after = run(notebook, tmp_path, "--timeout", str(CELL_SECONDS)).cells
+
+    assert "error" not in [output.output_type for cell in after for output in cell.outputs]
+    assert effect in shown(after[-1])
