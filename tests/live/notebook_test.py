@@ -36,3 +36,22 @@ def test_a_rerun_ends_the_earlier_picture_and_the_notebook_keeps_a_still_one(tmp
 def test_a_terminal_is_told_what_to_use_instead(pabal_cluster, capsys):
     pabal_cluster.create_topic("watched", replace=True).live()._ipython_display_()
     assert "plot(replicas=True)" in capsys.readouterr().out
+
+
+def test_a_failed_send_of_the_picture_is_not_reported_again_at_exit():
+    program = """
+import pabal
+from live.learners import PageLearner
+cluster = pabal.Cluster()
+learner = PageLearner(cluster.create_topic("prices", compact=True).live())
+learner.click("Send")
+learner.sees("without a key has failed")
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", program],
+        cwd=Path(__file__).parents[1],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert (done.returncode, done.stderr) == (0, "")

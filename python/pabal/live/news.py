@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from itertools import count
 from typing import NamedTuple
 
 from pabal.console.markup.parts import Tone
 from pabal.partitioning.key_counts import key_text
 
-__all__ = ["THREAD_NAME", "Event", "News", "partitions_text", "spoken"]
+__all__ = ["THREAD_NAME", "Event", "News", "as_own_thread", "partitions_text", "spoken"]
 
 THREAD_NAME = "pabal-live"  # Of all threads of a picture.
 _MOST_KEPT = 40
@@ -43,6 +44,17 @@ class News:
             event = Event(self.reserve() if number is None else number, tone, text)
             self.latest = tuple(sorted([event, *self.latest], reverse=True)[:_MOST_KEPT])
         self.note_change()
+
+
+@contextmanager
+def as_own_thread() -> Iterator[None]:
+    """Name this thread like those of a picture, whose warnings appear below no cell."""
+    thread = threading.current_thread()
+    thread.name, name = THREAD_NAME, thread.name
+    try:
+        yield
+    finally:
+        thread.name = name
 
 
 def spoken(key: str) -> str:

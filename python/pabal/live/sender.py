@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from pabal._base import real_time
 from pabal.errors import PabalError
-from pabal.live.news import THREAD_NAME, News, spoken
+from pabal.live.news import THREAD_NAME, News, as_own_thread, spoken
 from pabal.live.playlist import Outgoing, Playlist
 from pabal.partitioning.key_counts import key_text
 from pabal.producer import Producer
@@ -111,7 +111,8 @@ class Sender:
             self._is_closed = True
             self._lock.notify()
         for producer in self._producers.values():
-            with suppress(PabalError, TimeoutError):  # The picture has shown each failure.
+            # The picture has shown each failure, which closing would log and raise.
+            with as_own_thread(), suppress(PabalError, TimeoutError):
                 producer.close(0)
         if self._stream:
             self._stream.join()

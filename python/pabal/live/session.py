@@ -20,7 +20,7 @@ from pabal.live.actions import ACTIONS
 from pabal.live.bench import Bench, Subject
 from pabal.live.changes import changes, lost_records
 from pabal.live.client_cards import FIRST_ADDRESS
-from pabal.live.news import THREAD_NAME, News
+from pabal.live.news import THREAD_NAME, News, as_own_thread
 from pabal.live.scene import SceneReader, TopicGoneError
 
 __all__ = ["Session"]
@@ -90,12 +90,12 @@ class Session:
         if name == page.CLOSE:
             self.close()
             return {"ok": True}
-        thread, number = threading.current_thread(), self._bench.news.reserve()
-        thread.name, own_name = THREAD_NAME, thread.name
+        number = self._bench.news.reserve()
         try:
             if name not in ACTIONS:
                 raise ValueError(f"there is no action {name!r}")
-            outcome = ACTIONS[name].perform(self._bench, texts)
+            with as_own_thread():
+                outcome = ACTIONS[name].perform(self._bench, texts)
         except (*EXPECTED, RuntimeError, IndexError, TypeError) as error:
             self._bench.news.add("bad", f"That did not work: {error}")
             return {"ok": False}
@@ -105,7 +105,6 @@ class Session:
                 self._bench.news.add("plain", outcome.message, number)
             return {"ok": True}
         finally:
-            thread.name = own_name
             self._changed_at = real_time.monotonic()
             self._wake.set()
 

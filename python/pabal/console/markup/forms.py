@@ -22,16 +22,27 @@ def button(visit: Visit, label: str, action: Action, /, **arguments: object) -> 
     return tag("form", press, class_="button", **target(action, arguments))
 
 
-def form(visit: Visit, label: str, action: Action, /, *fields: Child, **arguments: object) -> Child:
-    """Return a form whose fields are the action's other arguments; nothing if it may not run."""
+def form(
+    visit: Visit,
+    label: str,
+    action: Action,
+    /,
+    *fields: Child,
+    python: object = None,
+    **arguments: object,
+) -> Child:
+    """Return a form whose fields are the action's other arguments; nothing if it may not run.
+
+    ``python`` replaces that of the action's template.
+    """
     if not action.is_allowed(visit.source):
         return None
     press = tag("button", label, class_="danger" if action.is_dangerous else "primary")
-    python = tag("pre", action.python(arguments, visit.source), class_="python")
+    shown = tag("pre", str(python or action.python(arguments, visit.source)), class_="python")
     return tag(
         "form",
         tag("div", fields, class_="fields"),
-        tag("div", press, python, class_="submit"),
+        tag("div", press, shown, class_="submit"),
         class_="form",
         **target(action, arguments),
     )

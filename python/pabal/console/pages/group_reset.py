@@ -25,6 +25,7 @@ from pabal.reset import parse_place
 
 __all__ = ["reset_form", "reset_page"]
 
+_MOST_IN_PYTHON = 100  # Partitions.
 _PLACES = (
     "Write earliest, latest, an offset, +N or -N records, a time like 2026-11-21 10:00, or 1h "
     "for an hour ago. A place outside the log becomes its start or its end."
@@ -160,5 +161,10 @@ def _button(visit: Visit, group: GroupState, moves: tuple[_Move, ...]) -> Child:
         count = counted(len(members), "member")
         return notice("warn", f"The group has {count}. Stop them, then preview again.")
     plan = plan_text((move.place, move.before, move.after) for move in moves)
-    reset = form(visit, "Reset to these offsets", reset_group, group=group.id, plan=plan)
+    offsets = {tuple(move.place): move.after for move in moves}
+    shown = {"offsets": offsets} if len(offsets) <= _MOST_IN_PYTHON else {}
+    python = reset_group.python({"group": group.id, **shown}, visit.source)
+    reset = form(
+        visit, "Reset to these offsets", reset_group, python=python, group=group.id, plan=plan
+    )
     return tag("div", reset, data_preview=True)  # After a change of the fields, it previews again.

@@ -103,7 +103,7 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
     def value(row: _Row) -> Child:
         if may_change and row[0] == edited and not row[1].read_only:
             return _editor(visit, kind, owner, *row)
-        is_idle = kind == "topic" and row[0].startswith("retention.") and not deletes
+        is_idle = not deletes and row[0].startswith("retention.") and row[1].value != "-1"
         shown = _value(row[0], row[1].value, row[1].sensitive)
         return shown, is_idle and [" ", badge("warn", "no effect: cleanup.policy lacks delete")]
 
