@@ -16,6 +16,7 @@ from pabal._base.arguments import timestamp
 from pabal._base.positions import parse_time
 from pabal.display import printable
 from pabal.search import terms
+from pabal.search.number_keys import forms_of, number_in
 from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, Word, call, constant
 
 MOST_CHARACTERS = 4096
@@ -152,6 +153,20 @@ def _or_else(term: Term, truth: bool) -> Term:
     return call("fill_null", term, constant(truth))
 
 
+def _binary_keys(one: Term, other: Term) -> list[bytes]:
+    """Return a whole number that is compared with the key, as Java's producers would write it."""
+    number = other if one is KEY else one if other is KEY else None
+    if (
+        number is None
+        or number._function != "number"
+        or not str(number._value).lstrip("-").isdecimal()
+    ):
+        return []
+    return [
+        form for form in forms_of(int(str(number._value))).values() if number_in(form) is not None
+    ]
+
+
 class _Parser:
     def __init__(self, line: str, indent: int, fields: Set[str]) -> None:
         self._source = line.encode()  # Nodes count bytes.
@@ -284,6 +299,12 @@ class _Parser:
         if function in ("equal", "not_equal"):
             one, other = self._as_word(left, one, other), self._as_word(right, other, one)
         compared = terms.compare(function, one, terms.listed(other) if is_listed else other)
+        if function in ("equal", "not_equal") and (stored := _binary_keys(one, other)):
+            tests = (_or_else(call("equal", KEY, constant(form)), False) for form in stored)
+            is_binary = call("any", *tests)
+            if function == "equal":
+                return call("any", is_binary, _or_else(compared, False))
+            return call("all", call("not", is_binary), _or_else(compared, True))
         if function in ("equal", "not_equal") and not _CONSTANTS & {one._function, other._function}:
             are_null = call("all", call("is_null", one), call("is_null", other))
             return call(
