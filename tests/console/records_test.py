@@ -110,7 +110,7 @@ def test_json_is_indented_as_it_was_written(viewer, send):
     value = '{"a":1.10,"a":[1e400, 9223372036854775807,{ }],"<b>" :"\u202e\\n,:"}'.encode()
     send(value, key=b"<i>\x1b\xff key", headers=[("<h>\n", b"1"), ("<h>\n", None)]).result()
     tree = viewer.page(address(*RECORDS, 0, 0))
-    shown, key = ("".join(one.itertext()) for one in tree.iter("pre"))
+    shown, key = ("".join(one.itertext()) for one in tree.iterfind(".//pre[@tabindex]"))
     assert shown.split("\n") == [
         *("{", '  "a": 1.10,', '  "a": [', "    1e400,", "    9223372036854775807,", "    {}"),
         *("  ],", r'  "<b>": "\u202e\n,:"', "}"),

@@ -87,6 +87,15 @@ def test_a_saved_notebook_has_a_still_picture(learner, lab):
     assert "<button" not in still
 
 
+def test_enter_twice_adds_one_partition(learner):
+    learner.picture.get_by_role("button", name="Add a partition").focus()
+    for _ in range(2):
+        learner.page.keyboard.press("Enter")
+    learner.send("ann")
+    learner.sees("ann: acknowledged")
+    assert learner.sees(r"(\d) partitions")[1] == "2"
+
+
 def test_the_picture_moves_while_a_cell_runs_and_says_that_a_click_waits(learner, lab):
     learner.page.evaluate("jupyterapp.shell.currentWidget.content.activeCellIndex = 3")
     learner.command("notebook:run-cell")
@@ -108,6 +117,13 @@ def test_the_picture_outlasts_scrolling_and_moving_its_cell(learner):
     learner.page.evaluate("jupyterapp.shell.currentWidget.content.scrollToItem(1)")
     learner.send("ann")
     learner.sees("partition position commit lag 0 1 - 1")
+
+
+def test_a_reloaded_page_says_that_saving_keeps_an_older_picture(learner):
+    learner.sees("partition 0 leader")
+    learner.page.evaluate("jupyterapp.commands.execute('docmanager:save')")
+    learner.page.reload()
+    learner.sees("After a reload, saving keeps an older picture")
 
 
 def test_deleting_the_output_ends_the_picture(learner):
