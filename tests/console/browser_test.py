@@ -292,6 +292,22 @@ def test_enter_twice_acts_once_on_every_form(page, cluster):
     assert len(cluster.brokers) == 2
 
 
+def test_a_second_tap_does_not_press_the_button_of_the_next_page(page, cluster):
+    orders = cluster.create_topic("orders")
+    orders.write(["tea"])
+    visit(page, cluster.console(), "topics/orders/records/0/0")
+    page.evaluate("performance.now = () => 0")
+    sent = []
+    page.route("**/action", lambda route: (sent.append(route), route.continue_()))
+    for _ in range(2):
+        page.get_by_role("button", name="Send again").click()
+        expect(page.locator("main")).to_contain_text("Partition 0, offset 1")
+    page.get_by_role("link", name="Previous").click()
+    expect(page.locator("main")).to_contain_text("Partition 0, offset 0")
+    page.unroute("**/action")
+    assert (len(sent), orders.count()) == (1, 2)
+
+
 def test_a_changed_field_is_previewed_before_it_is_reset_to(page, cluster):
     cluster.create_topic("orders").write(range(3))
     cluster.group("billing").reset("orders", to=1)
