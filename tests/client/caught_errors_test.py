@@ -77,6 +77,34 @@ def caught_by_name(records):
         assert not error.args
 
 
+def worked_on(records):
+    for record in passed_on(records()):
+        yield work(record)
+
+
+def caught_with_a_break(records):
+    for record in records():
+        try:
+            work(record)
+        except WorkError:
+            break
+
+
+def caught_with_a_return(records):
+    for record in records():
+        try:
+            work(record)
+        except WorkError as error:
+            return repr(error)
+    return None
+
+
+def behind_a_kept_wrapper(records):
+    kept = enumerate(records())
+    for _, record in kept:
+        work(record)
+
+
 FAILURES = {
     "loop": in_a_loop,
     "variable": in_a_variable,
@@ -89,6 +117,11 @@ FAILURES = {
     "caught by name": caught_by_name,
     "raised again": raised_again,
     "behind a kept generator": behind_a_kept_generator,
+    "behind a kept wrapper": behind_a_kept_wrapper,
+    "in a later generator": lambda records: list(worked_on(records)),
+    "map of a generator": lambda records: list(map(work, passed_on(records()))),
+    "caught with a break": caught_with_a_break,
+    "caught with a return": caught_with_a_return,
 }
 SOURCES = {
     "iter": lambda consumer: consumer,
@@ -160,6 +193,33 @@ def test_a_second_loop_over_the_whole_batch_finishes_it(cluster, topic, form):
     assert committed(cluster, topic) == COUNT
 
 
+@pytest.mark.parametrize("look", [list, lambda batch: [record.offset for record in batch]])
+def test_a_look_at_the_failed_batch_does_not_finish_it(cluster, topic, look):
+    with cluster.consumer(topic, group=topic) as consumer:
+        batch = consumer.poll(PATIENCE)
+        try:
+            in_a_loop(lambda: batch)
+        except WorkError:
+            assert len(look(batch)) == COUNT
+    assert committed(cluster, topic) == 0
+
+
+@pytest.mark.parametrize("source", ["iter", "read"])
+def test_a_wrapper_that_outlasts_the_consumer_hides_no_failure(cluster, topic, source):
+    with cluster.consumer(topic, group=topic) as consumer, suppress(WorkError):
+        records = islice(SOURCES[source](consumer), COUNT)
+        for record in records:
+            work(record)
+    assert committed(cluster, topic) == FAILING
+
+
+def test_closing_within_the_loop_finishes_its_record(cluster, topic):
+    consumer = cluster.consumer(topic, group=topic)
+    for _ in consumer:
+        consumer.close()
+    assert committed(cluster, topic) == 1
+
+
 def broken_off(records):
     for record in records():
         return record
@@ -172,6 +232,16 @@ def generated_first(records):
         break
 
 
+def broken_off_after_a_handler(records):
+    for record in passed_on(records()):
+        try:  # noqa: SIM105 - the block's end comes just before the `break`
+            work(record)
+        except WorkError:
+            pass
+        break
+    return max([record])
+
+
 TAKE_ONE = {
     "break": broken_off,
     "next": lambda records: next(iter(records())),
@@ -180,6 +250,8 @@ TAKE_ONE = {
     "expression": lambda records: next(record for record in records() if record.value),
     "behind a generator": lambda records: broken_off(lambda: passed_on(records())),
     "behind an expression": lambda records: broken_off(lambda: (one for one in records())),
+    "after a handler": broken_off_after_a_handler,
+    "behind two generators": lambda records: broken_off(lambda: passed_on(passed_on(records()))),
     "in a generator": lambda records: min(generated_first(records())),
 }
 

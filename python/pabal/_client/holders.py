@@ -170,7 +170,7 @@ class Holders:
             if worker != caller and holder not in (None, POLLS, asking) and worker.is_alive():
                 continue
             has_moved_on = holder is asking and holder is not POLLS
-            is_in_doubt = self._watch_of(number).is_in_doubt and not has_moved_on
+            is_in_doubt = not has_moved_on and self._watch_of(number).is_in_doubt
             is_cut_short = worker != caller and worker.has_failed()
             if (is_in_doubt or is_cut_short) and self._repeats_failed_work:
                 self._core.take_back(number)
