@@ -49,7 +49,13 @@ class _Resent(NamedTuple):
 
 
 def redrive(
-    client: Client, login: Mapping[str, Any], group: str, topic: str | None, *, all_groups: bool
+    client: Client,
+    login: Mapping[str, Any],
+    group: str,
+    topic: str | None,
+    *,
+    all_groups: bool,
+    all_steps: bool,
 ) -> int:
     """Carry out `pabal.Group.redrive`. ``login`` has the arguments of an admin client."""
     names = _topics_of(client, group) if topic is None else [topic]
@@ -63,6 +69,12 @@ def redrive(
         redrives = [_Redrive(client, reader, originals, group, name) for name in names]
         if not all_groups:
             _check_readers(client, group, {name for one in redrives for name in one.targets})
+        if not all_steps and (count := sum(len(one.partly_handled) for one in redrives)):
+            raise errors.PabalError(
+                f"no dead letter of {group} was sent back, because other steps of the program may "
+                f"have used {counted(count, 'record')} already, and would do so a second time; if "
+                "that does no harm, pass all_steps=True (--all-steps in a shell)"
+            )
         return sum(one.carry_out(login) for one in redrives)
 
 
@@ -111,10 +123,14 @@ class _Redrive:
         self._sent_before = self._earlier_position()
         self._skipped: Counter[str] = Counter()  # By the reason.
         self._has_work = False
+        #: The records that an aggregate or another branch of a program may get a second time.
+        self.partly_handled: set[Origin] = set()
         keys: dict[TopicPartition, dict[int, bytes | None]] = defaultdict(dict)
         for record, letter, origin, _ in chain.from_iterable(self._batches()):
             self._has_work = True
             if not self._was_sent(record):
+                if letter.is_partly_handled:
+                    self.partly_handled.add(origin)
                 own = keys[TopicPartition(origin.topic, origin.partition)]
                 if not (letter.is_copy and record.key is None):
                     own[origin.offset] = record.key if letter.is_copy else None

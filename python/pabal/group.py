@@ -357,7 +357,13 @@ class Group(GroupHandle):
             raise ValueError(f"group {self._id} has no committed offsets to copy: check its name")
         return stored
 
-    def redrive(self, *, dead_letters: TopicName | None = None, all_groups: bool = False) -> int:
+    def redrive(
+        self,
+        *,
+        dead_letters: TopicName | None = None,
+        all_groups: bool = False,
+        all_steps: bool = False,
+    ) -> int:
         """Send the group's dead letters back to their topics, each once, and return how many.
 
         The group may be that of a service, a queue, a stream program or a sink, and may be running.
@@ -369,11 +375,14 @@ class Group(GroupHandle):
             The topic with the dead letters, if their writer has named one.
         all_groups : bool
             Send them even if other groups read their topics, and will get them a second time.
+        all_steps : bool
+            Send them even if other steps of a stream program may get them a second time, such as
+            an aggregate before the step that has failed, or another branch.
 
         Raises
         ------
         pabal.errors.PabalError
-            If other groups would get them, without ``all_groups``. Nothing is sent then.
+            If other groups or steps would get them, and that is not allowed. Nothing is sent then.
 
         Examples
         --------
@@ -386,8 +395,14 @@ class Group(GroupHandle):
         from pabal._redriving import redrive  # Slow to import.
 
         topic = None if dead_letters is None else topic_name(dead_letters)
-        all_groups = flag(all_groups, "all_groups")
-        return redrive(self._admin(), self._login({}), self._id, topic, all_groups=all_groups)
+        return redrive(
+            self._admin(),
+            self._login({}),
+            self._id,
+            topic,
+            all_groups=flag(all_groups, "all_groups"),
+            all_steps=flag(all_steps, "all_steps"),
+        )
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the group and its committed offsets.

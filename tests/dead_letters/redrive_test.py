@@ -147,10 +147,64 @@ def test_a_program_gets_its_record_with_its_time_and_never_a_computed_row(cluste
     assert all("__streams.errors.copy.omitted" in letter.headers for letter in letters)
 
     cluster.admin().delete_records({(source.name, 0): 1})
-    assert cluster.group(name).redrive() == 1
+    assert cluster.group(name).redrive(all_steps=True) == 1
     _, again = records(cluster, source)
     assert (again.key, again.value, again.timestamp) == (b"bob", b"bad mate", second.timestamp)
     assert "1 record without a copy of the original" in caplog.text
+
+
+def checked(value: str) -> str:
+    decline(value.encode())
+    return value
+
+
+def spelled(value: str) -> list[str]:
+    return [value, "good"]
+
+
+def with_a_branch(program, source):
+    rows = program.stream(source, str)
+    rows.to(fresh())
+    return rows
+
+
+def with_a_second_source(program, source):
+    program.stream(source, bytes).to(fresh())
+    return program.stream(source, str)
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        with_a_branch,
+        with_a_second_source,
+        lambda program, source: program.stream(source, str).unique(within="1h"),
+        lambda program, source: program.stream(source, str).flat_map(spelled),
+    ],
+)
+def test_it_refuses_if_another_step_of_a_program_would_get_them(cluster, rows):
+    source, name = cluster.create_topic(fresh()), fresh("shop")
+    source.write(["bad tea"], keys=["ann"])
+    program = cluster.streams(name, application_server="off")
+    rows(program, source).map(checked).to(fresh())
+    with program.start() as running:
+        running.wait_until_caught_up()
+    with pytest.raises(errors.PabalError, match=r"used 1 record already.* all_steps=True"):
+        cluster.group(name).redrive()
+    assert len(records(cluster, source)) == 1
+    assert cluster.group(name).redrive(all_steps=True) == 1
+
+
+def test_the_steps_after_the_failed_one_are_no_obstacle(cluster):
+    source, name = cluster.create_topic(fresh()), fresh("shop")
+    source.write(["bad tea"], keys=["ann"])
+    program = cluster.streams(name, application_server="off")
+    rows = program.stream(source, str).filter(col("value") != "").map(checked)
+    rows.to(fresh())
+    rows.unique(within="1h").to(fresh())
+    with program.start() as running:
+        running.wait_until_caught_up()
+    assert cluster.group(name).redrive() == 1
 
 
 def test_a_letter_of_kafka_streams_or_kafka_connect_goes_back_too(cluster, orders):

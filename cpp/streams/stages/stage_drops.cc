@@ -16,10 +16,40 @@ namespace {
 
 constexpr std::size_t longest_error_header = 8 << 10;
 
+// Returns true if the step yields one row at most for each row, and would not count a row twice.
+bool passes_on(const Step& step) {
+    if (is_one_of<Call>(step)) return !step.label.starts_with("flat_map(");
+    return is_one_of<Source, Select, Filter, Merge, WithKey, ToStream, Table, JoinTable, Send,
+                     Receive, Order>(step);
+}
+
+// Returns true if the records of the topic are only passed on until they reach this node.
+bool is_only_user(const Plan& plan, const Plan::Node& user, std::string_view topic) {
+    std::size_t last = none;
+    for (std::size_t index = 0; index < plan.nodes.size(); ++index) {
+        const Plan::Node& node = plan.nodes[index];
+        if (is_one_of<Source>(node.step) && plan.topics[node.topic].name == topic) {
+            if (last != none) return false;
+            last = index;
+        }
+    }
+    while (last != none && &plan.nodes[last] != &user) {
+        const auto follows = [&](const Plan::Node& node) {
+            return std::ranges::count(node.step.inputs, last) != 0;
+        };
+        if (std::ranges::count_if(plan.nodes, follows) != 1 || !passes_on(plan.nodes[last].step))
+            return false;
+        last = static_cast<std::size_t>(std::ranges::find_if(plan.nodes, follows) -
+                                        plan.nodes.begin());
+    }
+    return last != none;
+}
+
 // Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034),
-// and by what resending needs: the program, and whether the letter lacks the source's record.
-std::string dead_letter_headers(std::string_view original, const Failure& failure,
-                                const std::string& program, bool is_copy) {
+// and by what resending needs: the program, whether the letter lacks the source's record, and
+// whether other steps may have used that record.
+std::string dead_letter_headers(std::string_view original, const Failure& failure, const Plan& plan,
+                                const Plan::Node& node, bool is_copy) {
     const bool has_record = !failure.topic.empty();
     const auto added = std::to_array<std::pair<std::string_view, std::string>>({
         {"__streams.errors.exception",
@@ -30,13 +60,15 @@ std::string dead_letter_headers(std::string_view original, const Failure& failur
         {"__streams.errors.partition", has_record ? std::to_string(failure.partition) : ""},
         {"__streams.errors.offset", has_record ? std::to_string(failure.offset) : ""},
         {"__streams.errors.reason", std::string(drop_names.at(index_of(failure.reason)))},
-        {"__streams.errors.group", program},
+        {"__streams.errors.group", plan.id},
     });
     std::vector<columns::Header> headers;
-    headers.reserve(added.size() + 1);
+    headers.reserve(added.size() + 2);
     for (const auto& [name, value] : added)
         headers.push_back({name, std::string_view(value).substr(0, longest_error_header)});
     if (!is_copy) headers.push_back({"__streams.errors.copy.omitted", "not available"});
+    if (has_record && !is_only_user(plan, node, failure.topic))
+        headers.push_back({"__streams.errors.partly.handled", "true"});
     return columns::changed_headers(original, {}, headers);
 }
 
@@ -159,7 +191,7 @@ bool Stage::report(const Failure& failure) {
 
 void Stage::write_dead_letter(Record record, const Failure& failure) {
     const bool is_copy = record.offset >= 0;  // It was read, not computed.
-    std::string headers = dead_letter_headers(record.headers, failure, plan().id, is_copy);
+    std::string headers = dead_letter_headers(record.headers, failure, plan(), node_, is_copy);
     record.headers = headers;
     const std::size_t limit = context_.limit_of(plan().dead_letters);
     if (size_of(record) > limit) {
@@ -170,7 +202,7 @@ void Stage::write_dead_letter(Record record, const Failure& failure) {
                 text(failure), size_of(record), limit, plan().topics[plan().dead_letters].name));
         }
         record.key = record.value = {};  // The headers still say which record the row came from.
-        record.headers = headers = dead_letter_headers("", failure, plan().id, is_copy);
+        record.headers = headers = dead_letter_headers("", failure, plan(), node_, is_copy);
     }
     record.partition = context_.partition_for(plan().dead_letters, record.key);
     context_.write(plan().dead_letters, {&record, 1});

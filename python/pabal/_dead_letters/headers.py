@@ -40,6 +40,7 @@ class Letter(NamedTuple):
     headers: list[Header]  # Those of the record.
     is_copy: bool | None  # Whether it has the record's key and value; None if that is unknown.
     is_whole: bool  # Whether it has all that is sent back.
+    is_partly_handled: bool  # Whether other steps of a program may have used the record.
 
 
 def headers_of(prefix: str, facts: Mapping[str, object]) -> list[tuple[str, bytes]]:
@@ -82,7 +83,8 @@ def _letter_in(record: Record, prefix: str) -> Letter | None:
     lacks_headers = not headers and facts.get("message") in _BROKER_REASONS
     lacks_time = prefix == PROGRAMS  # A program takes the timestamp for the time of the event.
     is_whole = bool(is_copy) and not (lacks_headers or lacks_time)
-    return Letter(prefix, group, _origin_in(facts), headers, is_copy, is_whole)
+    origin = _origin_in(facts)
+    return Letter(prefix, group, origin, headers, is_copy, is_whole, "partly.handled" in facts)
 
 
 def _split(headers: Sequence[Header], prefix: str) -> tuple[dict[str, str], list[Header]]:

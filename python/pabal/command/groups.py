@@ -88,6 +88,11 @@ def add_redrive(parser: CommandParser) -> None:
         action="store_true",
         help="send them even if other groups will get them a second time",
     )
+    redrive.add_argument(
+        "--all-steps",
+        action="store_true",
+        help="send them even if other steps of a stream program may get them a second time",
+    )
 
 
 def _group(admin: _requests.Client, options: Namespace) -> Group:
@@ -99,7 +104,9 @@ def _redrive(options: Namespace) -> int:
     with connected(options) as admin, user_errors():
         try:
             count = _group(admin, options).redrive(
-                dead_letters=options.dead_letters, all_groups=options.all_groups
+                dead_letters=options.dead_letters,
+                all_groups=options.all_groups,
+                all_steps=options.all_steps,
             )
         except InvalidConfigError:
             with nearest_group(admin, options.name):
