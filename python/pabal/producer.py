@@ -361,8 +361,8 @@ class Producer(Connected):
     def transaction(self, timeout: Duration = 60.0) -> Transaction:
         """Commit all records that ``with producer.transaction():`` sends, or none of them.
 
-        The end of the block commits the transaction; an exception aborts it. Consumers with
-        ``isolation_level="read_committed"`` only return committed records. The first transaction
+        The end of the block commits the transaction; an exception aborts it. By default,
+        pabal's consumers return only committed records. The first transaction
         fences older producers with the same ``transactional_id``, and aborts their open ones.
         If threads share the producer, each transaction waits until the open one has ended.
 
@@ -394,9 +394,7 @@ class Producer(Connected):
         ...             raise RuntimeError("out of beans")
         ...     except RuntimeError:
         ...         pass
-        >>> with cluster.consumer(
-        ...     "orders", since="earliest", isolation_level="read_committed"
-        ... ) as consumer:
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
         """
@@ -453,9 +451,7 @@ class Producer(Connected):
         --------
         >>> producer.send("orders", b"tea").result().offset
         0
-        >>> consumer = cluster.consumer(
-        ...     "orders", group="kitchen", enable_auto_commit=False, since="earliest"
-        ... )
+        >>> consumer = cluster.consumer("orders", group="kitchen", enable_auto_commit=False)
         >>> with consumer, cluster.producer(transactional_id="kitchen-1") as kitchen:
         ...     records = consumer.poll(timeout=10)
         ...     with kitchen.transaction():
