@@ -1,6 +1,8 @@
 #include <pybind11/stl.h>
 
 #include <cstring>
+#include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -9,6 +11,9 @@
 #include "bindings/byte_argument.h"
 #include "bindings/queue_model.h"
 #include "bindings/released.h"
+#include "client/assignors.h"
+#include "controller/placement.h"
+#include "group/consumer/assignor.h"
 #include "record/key_hash.h"
 #include "record/partitioner.h"
 
@@ -122,6 +127,84 @@ py::tuple queue_outcome(const py::buffer& times, const py::buffer& hashes, const
                           outcome.grown_wait, outcome.peak_count, outcome.serial_count);
 }
 
+// The number of partitions of each topic, and the partitions of each member. All members subscribe
+// to all topics.
+using TopicSizes = std::map<std::string, std::int32_t>;
+using OwnedByMember = std::map<std::string, std::vector<std::pair<std::string, std::int32_t>>>;
+
+// Returns the next assignment of a classic group.
+OwnedByMember assign_by_client(const std::string& name, const TopicSizes& topics,
+                               const OwnedByMember& before) {
+    const auto assignor = client::assignor_named(name);
+    if (!assignor) throw py::value_error("unknown assignor " + name);
+    std::vector<client::MemberSubscription> members;
+    for (const auto& [id, owned] : before) {
+        auto& member = members.emplace_back();
+        member.member_id = id;
+        for (const auto& [topic, count] : topics) member.topics.push_back(topic);
+        for (const auto& [topic, index] : owned)
+            member.owned.push_back({topic, PartitionIndex(index)});
+    }
+    OwnedByMember after;
+    for (const auto& [id, partitions] : client::assign(*assignor, std::move(members), topics)) {
+        auto& owned = after[id];
+        for (const auto& [topic, index] : partitions) owned.emplace_back(topic, index.value());
+    }
+    return after;
+}
+
+// Returns the next target assignment of a consumer group. Topic ids are in the order of the names.
+OwnedByMember assign_by_broker(const std::string& name, const TopicSizes& topics,
+                               const OwnedByMember& before) {
+    if (name != "uniform" && name != "range") throw py::value_error("unknown assignor " + name);
+    std::map<std::string, TopicId> ids;
+    std::map<TopicId, std::string> names;
+    std::set<TopicId> subscribed;
+    group::AssignorInput input;
+    for (const auto& [topic, count] : topics) {
+        Uuid uuid;
+        for (std::size_t at = 0; at < sizeof(std::size_t); ++at)
+            uuid.bytes[uuid.bytes.size() - 1 - at] =
+                static_cast<std::uint8_t>(ids.size() >> 8 * at);
+        const TopicId id(uuid);
+        ids.emplace(topic, id);
+        names.emplace(id, topic);
+        subscribed.insert(id);
+        input.partition_counts.emplace(id, count);
+    }
+    std::map<std::string, group::Assignment> previous;
+    for (const auto& [id, owned] : before) {
+        group::Assignment* target = &previous[id];
+        for (const auto& [topic, index] : owned)
+            group::add(target, {ids.at(topic), PartitionIndex(index)});
+        input.members.push_back({id, &subscribed, target});
+    }
+    const auto targets =
+        name == "range" ? group::assign_range(input) : group::assign_uniform(input);
+    OwnedByMember after;
+    for (std::size_t member = 0; member < targets.size(); ++member) {
+        auto& owned = after[std::string(input.members[member].order)];
+        group::for_each(targets[member], [&](const TopicPartition& one) {
+            owned.emplace_back(names.at(one.topic), one.partition.value());
+        });
+    }
+    return after;
+}
+
+// Returns the brokers of each partition, as indexes of `racks`. The first one leads.
+std::vector<std::vector<std::int32_t>> planned_replicas(const std::vector<std::string>& racks,
+                                                        std::size_t partitions, int replicas,
+                                                        std::uint64_t seed) {
+    if (replicas < 1 || static_cast<std::size_t>(replicas) > racks.size())
+        throw py::value_error("replicas must be between 1 and the number of brokers");
+    std::vector<std::vector<std::int32_t>> placed;
+    for (const auto& brokers : controller::plan_replicas(racks, partitions, replicas, seed)) {
+        auto& ids = placed.emplace_back();
+        for (const BrokerId broker : brokers) ids.push_back(broker.value());
+    }
+    return placed;
+}
+
 }  // namespace
 
 void bind_partitioner(py::module_& module) {
@@ -137,6 +220,9 @@ void bind_partitioner(py::module_& module) {
     module.def("murmur2", &murmur2, py::arg("keys"));
     module.def("key_hashes", &key_hashes);
     module.def("run_queues", &queue_outcome);
+    module.def("assign_by_client", &assign_by_client);
+    module.def("assign_by_broker", &assign_by_broker);
+    module.def("plan_replicas", &planned_replicas);
     module.def("bytes_of", &copied_bytes, py::arg("data"), py::arg("field"));
     module.def("partitions_for", &partitions_for, py::arg("keys"), py::arg("partitions"),
                py::arg("partitioner"));

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/exported.h"
 #include "client/consumer_protocol.h"
 #include "client/named_partition.h"
 
@@ -18,7 +19,7 @@ using Assignments = std::map<std::string, std::vector<NamedPartition>>;
 // Assigns the partitions of all subscribed topics in `partition_counts`, which contains existing
 // topics only. The cooperative assignor leaves out partitions that another member still has to give
 // up. The next rebalance assigns them.
-Assignments assign(Assignor assignor, std::vector<MemberSubscription> members,
-                   const std::map<std::string, std::int32_t>& partition_counts);
+PABAL_EXPORTED Assignments assign(Assignor assignor, std::vector<MemberSubscription> members,
+                                  const std::map<std::string, std::int32_t>& partition_counts);
 
 }  // namespace pabal::client

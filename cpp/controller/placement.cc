@@ -27,6 +27,36 @@ struct Rack {
     }
 };
 
+using RacksByName = std::map<std::optional<std::string>, Rack>;
+
+// The racks have at least `replication_factor` brokers, and an active one.
+std::vector<Replicas> place_in_racks(RacksByName by_name, std::size_t count, int replication_factor,
+                                     Prng& random) {
+    std::vector<Rack> racks;
+    for (auto& [name, rack] : by_name) {
+        shuffle(rack.active, random);
+        shuffle(rack.fenced, random);
+        racks.push_back(std::move(rack));
+    }
+    std::size_t first_rack = random.below(racks.size());
+    std::vector<Replicas> placed(count);
+    for (Replicas& replicas : placed) {
+        while (racks[first_rack].active.empty()) first_rack = (first_rack + 1) % racks.size();
+        for (std::size_t rank = 0; replicas.size() < static_cast<std::size_t>(replication_factor);
+             ++rank) {
+            for (std::size_t i = 0; i < racks.size(); ++i) {
+                if (replicas.size() == static_cast<std::size_t>(replication_factor)) break;
+                const Rack& rack = racks[(first_rack + i) % racks.size()];
+                if (auto broker = rack.ranked(rank)) replicas.push_back(*broker);
+            }
+        }
+        // Each rack advances by one broker per round.
+        ++racks[first_rack].next;
+        first_rack = (first_rack + 1) % racks.size();
+    }
+    return placed;
+}
+
 }  // namespace
 
 bool is_active(const metadata::ClusterImage& image, BrokerId broker) {
@@ -36,7 +66,7 @@ bool is_active(const metadata::ClusterImage& image, BrokerId broker) {
 
 Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image, std::size_t count,
                                              int replication_factor, Prng& random) {
-    std::map<std::optional<std::string>, Rack> by_name;
+    RacksByName by_name;
     std::size_t active_count = 0;
     std::size_t cordoned_count = 0;
     for (const auto& [id, broker] : image.brokers()) {
@@ -65,29 +95,16 @@ Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image
                      "Replication factor " + std::to_string(replication_factor) +
                          " is larger than the number of brokers that are not cordoned, " +
                          std::to_string(image.brokers().size() - cordoned_count) + "."};
-    std::vector<Rack> racks;
-    for (auto& [name, rack] : by_name) {
-        shuffle(rack.active, random);
-        shuffle(rack.fenced, random);
-        racks.push_back(std::move(rack));
-    }
-    std::size_t first_rack = random.below(racks.size());
-    std::vector<Replicas> placed(count);
-    for (Replicas& replicas : placed) {
-        while (racks[first_rack].active.empty()) first_rack = (first_rack + 1) % racks.size();
-        for (std::size_t rank = 0; replicas.size() < static_cast<std::size_t>(replication_factor);
-             ++rank) {
-            for (std::size_t i = 0; i < racks.size(); ++i) {
-                if (replicas.size() == static_cast<std::size_t>(replication_factor)) break;
-                const Rack& rack = racks[(first_rack + i) % racks.size()];
-                if (auto broker = rack.ranked(rank)) replicas.push_back(*broker);
-            }
-        }
-        // Each rack advances by one broker per round.
-        ++racks[first_rack].next;
-        first_rack = (first_rack + 1) % racks.size();
-    }
-    return placed;
+    return place_in_racks(std::move(by_name), count, replication_factor, random);
+}
+
+std::vector<Replicas> plan_replicas(const std::vector<std::string>& racks, std::size_t count,
+                                    int replication_factor, std::uint64_t seed) {
+    RacksByName by_name;
+    std::int32_t id = 0;
+    for (const std::string& rack : racks) by_name[rack].active.push_back(BrokerId(id++));
+    Prng random(seed);
+    return place_in_racks(std::move(by_name), count, replication_factor, random);
 }
 
 Status check_not_cordoned(const metadata::ClusterImage& image, BrokerId broker) {

@@ -3,8 +3,11 @@
 // last and never lead; cordoned ones get nothing.
 #pragma once
 
+#include <cstdint>
+#include <string>
 #include <vector>
 
+#include "base/exported.h"
 #include "base/ids.h"
 #include "base/prng.h"
 #include "base/result.h"
@@ -23,6 +26,12 @@ bool is_active(const metadata::ClusterImage& image, BrokerId broker);
 // INVALID_REPLICATION_FACTOR if there are too few brokers or none is active.
 Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image, std::size_t count,
                                              int replication_factor, Prng& random);
+
+// Does the same for a cluster that is only planned: active brokers with these racks, whose ids are
+// their indexes. `replication_factor` is between 1 and their number.
+PABAL_EXPORTED std::vector<Replicas> plan_replicas(const std::vector<std::string>& racks,
+                                                   std::size_t count, int replication_factor,
+                                                   std::uint64_t seed);
 
 // Checks whether a registered broker may be named for a new replica.
 Status check_not_cordoned(const metadata::ClusterImage& image, BrokerId broker);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/exported.h"
 #include "group/consumer/assignment.h"
 
 namespace pabal::group {
@@ -30,10 +31,10 @@ using Targets = std::vector<Assignment>;  // One for each member of the input, i
 
 // Distributes the partitions as evenly as the subscriptions allow. Members keep the partitions of
 // their previous target unless the balance requires a move.
-Targets assign_uniform(const AssignorInput& input);
+PABAL_EXPORTED Targets assign_uniform(const AssignorInput& input);
 // Splits each topic into consecutive ranges, one for each subscriber. If two topics have the same
 // subscribers and equally many partitions, their partitions with the same index are assigned to the
 // same member.
-Targets assign_range(const AssignorInput& input);
+PABAL_EXPORTED Targets assign_range(const AssignorInput& input);
 
 }  // namespace pabal::group
