@@ -105,6 +105,7 @@ PartitionerName = Literal[
     "aiokafka",
     "librdkafka",
     "confluent-kafka",
+    "sarama",
     "consistent",
     "consistent_random",
     "murmur2",

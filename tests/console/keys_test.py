@@ -106,7 +106,7 @@ def test_a_topic_that_grows_is_sampled_again(cluster, viewer):
 @pytest.mark.parametrize(
     ("pairs", "count", "rules"),
     [
-        (placed(6, "fnv1a"), 6, {("fnv1a", 6)}),
+        (placed(6, "fnv1a"), 6, {("sarama", 6)}),
         (placed(3) + placed(6), 6, {("java", 3), ("java", 6)}),
         (placed(1) + placed(4), 4, {("java", 4), ("java", 1)}),
         (placed(700) + placed(1000), 1000, {("java", 700), ("java", 1000)}),

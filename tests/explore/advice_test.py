@@ -14,7 +14,8 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.explore.advising import replay, topic_sample
+from pabal.explore.advising import replay
+from pabal.partitioning import topic_sample
 
 START = datetime(2026, 1, 1, tzinfo=timezone.utc)
 ORDERS = pl.DataFrame(
@@ -147,7 +148,7 @@ def test_weak_data_gets_no_answer(data: object, options: Any, reason: str) -> No
     ("data", "options", "message"),
     [
         (ORDERS, {"keys": ["gest"]}, "no column 'gest' for a key; did you mean guest"),
-        (ORDERS, {"key": "guest"}, "no argument 'key'.*keys"),
+        (ORDERS, {"key": "guest", "keys": ["shop"]}, "either key, or keys"),
         (ORDERS, {"time": "shop"}, "cannot read column 'shop' as times: invalid time 's0'"),
         (ORDERS, {"time": "id"}, "no times since 1970"),
         (ORDERS, {"time": "at", "rate": 1}, "either time or rate"),

@@ -65,7 +65,12 @@ def test_a_picture_is_saved_only_as_svg(tmp_path: Path) -> None:
 def test_each_slider_redraws_the_picture() -> None:
     playground = explore.Playground(iter(KEYS))
     values: dict[str, Any] = {"partitions": 3, "consumers": 2}
-    for name, value in {"partitions": 7, "partitioner": "fnv1a", "consumers": 9, "read": 4}.items():
+    for name, value in {
+        "partitions": 7,
+        "partitioner": "sarama",
+        "consumers": 9,
+        "read": 4,
+    }.items():
         playground.sliders[name].value = values[name] = value
         assert playground._drawing.value == explore.sketch(KEYS, **values).svg
     playground.sliders["consumers"].value = 0
@@ -90,8 +95,7 @@ def test_counted_keys_stand_for_their_records() -> None:
     assert explore.spread(Counter({7: 10**12}), 1, key_serializer=long_serializer).records == 10**12
     with pytest.raises(ValueError, match="the count of 'a'"):
         explore.spread(Counter(a=-1), 3)
-    with pytest.raises(TypeError, match=r"collections\.Counter\(keys\)"):
-        explore.spread({"a": 1}, 3)
+    assert explore.spread(dict(counted), 4) == explore.spread(keys, 4)
 
 
 def test_an_exercise_never_raises() -> None:

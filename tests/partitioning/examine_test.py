@@ -11,7 +11,7 @@ import pytest
 import pabal
 from pabal import explore
 from pabal.command.cli import main
-from pabal.partitioning import examination
+from pabal.partitioning import topic_counts
 from support.kafka import KafkaBroker
 
 KEYS = [f"guest-{number}" for number in range(60)]
@@ -80,7 +80,7 @@ def test_many_keys_shrink_the_sample(
 ) -> None:
     assert "No record has a key" in repr(explore.examine(pabal_topic))
     pabal_topic.write(KEYS, keys=KEYS)
-    monkeypatch.setattr(examination, "_MOST_HELD_BYTES", 10_000)
+    monkeypatch.setattr(topic_counts, "_MOST_HELD_BYTES", 10_000)
     found = explore.examine(pabal_topic)
     assert found.is_sampled and 0 < found.keys < 25
 

@@ -156,7 +156,7 @@ def test_keys_with_the_same_values_keep_labels_of_their_own():
 def test_a_sketch_serializes_each_key_once_and_names_it_as_it_was_given():
     calls = []
     picture = explore.sketch([7] * 200, 2, key_serializer=lambda key: calls.append(key) or b"\0\7")
-    assert (len(calls), rows_of(picture.svg)[0].parts[0].name) == (200, "7")
+    assert (len(calls), rows_of(picture.svg)[0].parts[0].name) == (1, "7")
 
 
 def test_keys_that_end_alike_keep_labels_of_their_own():

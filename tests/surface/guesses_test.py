@@ -192,8 +192,6 @@ def test_an_error_does_not_answer_another_question(names: dict[str, Any]) -> Non
         names["topic"].tail(0, follow=True)
     with pytest.raises(ValueError, match='library="confluent-kafka"'):
         names["cluster"].client_settings("confluent-kafka")
-    with pytest.raises(ValueError, match="partitioner must be one of"):
-        pabal.explore.examine(names["topic"], 6, partitioner=lambda *_: 0)
 
 
 def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:

@@ -104,7 +104,7 @@ LINES = {
             "resize repartition moved_keys moves"
         ),
     },
-    "compare": {f"{_ADVISE}  # compare() compares partitioners.": "key by columns"},
+    "compare": {f"{_ADVISE}  # compare() compares partitioners.": "by columns"},
     "spread": {_SPREAD: "key by column"},
     "Spread": {"spread.hottest": "hot_keys top_keys"},
     "Examination": {

@@ -38,6 +38,7 @@ _EQUIVALENTS = {
     "aiokafka": "murmur2_random",
     "librdkafka": "consistent_random",
     "confluent-kafka": "consistent_random",
+    "sarama": "fnv1a_random",
     "round_robin": "random",
 }
 

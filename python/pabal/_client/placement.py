@@ -13,7 +13,7 @@ __all__ = ["HASHES", "Placement", "Rule", "explain", "fit"]
 HASHES: dict[PartitionerName, tuple[str, str]] = {
     "java": ("murmur2", "the default of Java, pabal and kafka-python"),
     "librdkafka": ("CRC-32", "the default of librdkafka and confluent-kafka"),
-    "fnv1a": ("FNV-1a", "librdkafka's fnv1a, which follows Sarama"),
+    "sarama": ("FNV-1a", "the default of Sarama, and librdkafka's fnv1a_random"),
 }
 
 _PROBE_COUNT = 64  # Keys that are tried with every earlier number of partitions.

@@ -4,6 +4,7 @@
 
 Which partition does a key get, how evenly are keys distributed, which ones move when partitions are
 added, how full are batches? These questions need no broker. `TrialGroup` shows rebalances on one.
+`spread` follows the load from keys through partitions to consumers, brokers and racks.
 `sketch` draws records in their partitions, and `Playground` adds sliders to that picture.
 
 >>> from pabal import explore
@@ -24,7 +25,7 @@ These are the partitioners. A *scattered* record gets a partition that does not 
   ``"murmur2_random"`` hash with murmur2, and scatter the key None.
 - ``"librdkafka"``, ``"confluent-kafka"`` and ``"consistent_random"`` hash with CRC-32, and scatter
   None and the empty key.
-- ``"fnv1a_random"`` hashes with FNV-1a, and scatters None.
+- ``"sarama"`` and ``"fnv1a_random"`` hash with FNV-1a, and scatter None.
 - ``"murmur2"``, ``"consistent"`` and ``"fnv1a"`` hash None like the empty key.
 - ``"random"`` and ``"round_robin"`` scatter all records.
 """
@@ -39,13 +40,14 @@ from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
 from pabal.explore.exercises import Verdict, check
 from pabal.explore.live_topics import examine
+from pabal.explore.plans import add_partitions, spread
 from pabal.explore.sketches import sketch
 from pabal.explore.sliders import Playground
 from pabal.explore.trial_group import Ownership, Pause, TrialGroup
 from pabal.partitioning.backlogs import Backlog
-from pabal.partitioning.distribution import Spread, spread
+from pabal.partitioning.distribution import Spread
 from pabal.partitioning.examination import Examination
-from pabal.partitioning.growth import Growth, add_partitions
+from pabal.partitioning.growth import Growth
 from pabal.partitioning.keys import partition_for, partitions_for
 from pabal.partitioning.lanes import Lane, Replica
 from pabal.partitioning.picture import Picture

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = ["BatchFill", "batch_fill"]
 
 # Without keys, these choose a partition for each record or batch. The others stay for a time.
-CHOOSING_EACH = ("kafka-python", "aiokafka")
+CHOOSING_EACH = ("kafka-python", "aiokafka", "sarama")
 FILLING_BATCHES = ("sticky", "pabal", "java")
 STICKY_BYTES = 16_384  # After these, pabal and Java choose another partition for the next batch.
 # The default of librdkafka's sticky.partitioning.linger.ms.

@@ -1,17 +1,19 @@
-"""Where the partitioners of several clients disagree."""
+"""Where the partitioners of several clients disagree, or two topics."""
 
 from __future__ import annotations
 
 import heapq
+import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import cycle
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import TopicName, items, whole
+from pabal._base.arguments import GroupName, TopicName, items
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
-from pabal._client.partitioners import MAX_COUNT
+from pabal.cluster.topic import Topic
 from pabal.display import (
     COLORS,
     html_table,
@@ -21,9 +23,16 @@ from pabal.display import (
     rich_table,
     text_width,
 )
+from pabal.explore.live_topics import readable
+from pabal.explore.pairing import KEYS_SHOWN, pairing_of
 from pabal.partitioning.distribution import Spread, spread_of
 from pabal.partitioning.fonts import make_readable
-from pabal.partitioning.key_counts import key_text, tally
+from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.key_sources import Key, Weight, tally_of
+from pabal.partitioning.members import AssignorName
+from pabal.partitioning.placing import count_of, place
+from pabal.partitioning.reports import saved_as
+from pabal.partitioning.svg import escaped, in_page
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
@@ -33,15 +42,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Comparison", "compare"]
 
-_KEYS_SHOWN = 16
-
 Places = tuple[int | None, ...]
 
 
 @guiding()
 @dataclass(frozen=True, repr=False)
 class Comparison:
-    """The keys that get different partitions from different partitioners.
+    """The keys that get different partitions from different partitioners, or in two topics.
 
     If such clients write to one topic, the records of these keys lose their order, compaction keeps
     a value in each partition, and joins miss them.
@@ -49,16 +56,23 @@ class Comparison:
     Attributes
     ----------
     spreads : dict of str to Spread
-        The distribution by each partitioner.
+        The distribution by each partitioner, or of each topic.
     differing : dict
         For each key on which they disagree, its partitions in the order of `spreads`. None stands
         for a partitioner that scatters the key.
     differing_records : int
         How many of the records have such a key.
     keys : int
-        The number of different keys, counting None as one.
+        The number of different keys, counting None as one. Of two topics, those that both have.
     hottest : tuple of (key, int, tuple)
         The keys with the most records: the key, its records, its partitions.
+    causes : dict of str to str
+        Why equal keys of two topics do not meet, each with a sentence: ``"partitions"``,
+        ``"hash"``, ``"bytes"`` or ``"assignor"``.
+    same_member_share : float or None
+        For two topics and a group: the share of the keys that one member reads in both.
+    verdict : tuple of str
+        For two topics, the same in words.
     """
 
     spreads: dict[str, Spread]
@@ -66,6 +80,24 @@ class Comparison:
     differing_records: int
     keys: int
     hottest: tuple[tuple[Any, int, Places], ...]
+    causes: dict[str, str] = field(default_factory=dict)
+    same_member_share: float | None = None
+    verdict: tuple[str, ...] = ()
+
+    @property
+    def is_co_partitioned(self) -> bool:
+        """Whether each key has one partition, which is the same everywhere, and not by chance."""
+        return bool(self.keys) and not self.differing and self.causes.keys() <= {"assignor"}
+
+    def save(self, path: str | os.PathLike[str], *more: object) -> Path:
+        """Write a report to an HTML file, as `Spread.save` does.
+
+        Examples
+        --------
+        >>> compare(["AA", "B6"], 6).save(cluster.data_dir / "clients.html").name
+        'clients.html'
+        """
+        return saved_as(path, self, *more)
 
     @property
     def differing_keys_share(self) -> float:
@@ -83,7 +115,7 @@ class Comparison:
         A line joins the partitions of a key on which the partitioners disagree.
         """
         axes = plot_axes(ax, size=(7, 1.8 + 0.22 * len(self.hottest)))
-        partitions = self._first.partitions
+        partitions = max(one.partitions for one in self.spreads.values())
         scattered_at = -max(1.0, partitions / 8)
         rows = [
             [scattered_at if place is None else place for place in places]
@@ -119,21 +151,27 @@ class Comparison:
         rows = [self._columns(), *self._rows()]
         widths = [max(map(text_width, column)) for column in zip(*rows, strict=True)]
         lines = ["  ".join(map(_right_aligned, row, widths)).rstrip() for row in rows]
-        return "\n".join([self._headline(), *lines])
+        return "\n".join([self._headline(), *self.verdict[1:], *lines])
 
     __repr__ = __str__
 
     def __rich__(self) -> Table:
-        return rich_table(self._headline(), self._columns(), self._rows())
+        return rich_table(" ".join(self.verdict) or self._headline(), self._columns(), self._rows())
 
     def _repr_html_(self) -> str:
-        return html_table(self._headline(), self._columns(), self._rows())
+        if not self.verdict:
+            return html_table(self._headline(), self._columns(), self._rows())
+        first, *others = map(escaped, self.verdict)
+        text = "".join(f"<p>{one}</p>" for one in [f"<b>{first}</b>", *others])
+        return in_page(text + html_table("", self._columns(), self._rows()))
 
     @property
     def _first(self) -> Spread:
         return next(iter(self.spreads.values()))
 
     def _headline(self) -> str:
+        if self.verdict:
+            return self.verdict[0]
         return (
             f"{counted(self._first.partitions, 'partition')}: disagreement on "
             f"{len(self.differing):,} of {counted(self.keys, 'key', commas=True)}, "
@@ -161,25 +199,38 @@ def _right_aligned(text: str, width: int) -> str:
 
 @checking_keywords
 def compare(
-    keys: Iterable[object],
-    partitions: int,
+    keys: object,
+    partitions: Any = None,
     *,
-    partitioners: Iterable[PartitionerName] | Mapping[str, PartitionerName | Partitioner] = (
+    key: Key = None,
+    weight: Weight = None,
+    partitioners: Iterable[PartitionerName | Partitioner]
+    | Mapping[str, PartitionerName | Partitioner] = (
         "java",
         "kafka-python",
         "librdkafka",
     ),
+    consumers: int = 0,
+    assignor: AssignorName | None = None,
+    group: GroupName | None = None,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
 ) -> Comparison:
-    """Return the keys that get different partitions from different clients.
+    """Return the keys that get different partitions from different clients, or in two topics.
+
+    ``compare(first, second)`` tells whether two topics are co-partitioned. Each is a `pabal.Topic`,
+    or a plan from `spread`.
 
     Parameters
     ----------
-    keys, partitions, key_serializer, topic
-        As for `partitions_for`.
-    partitioners : iterable of str, or mapping
-        Two or more names from `pabal.explore`. A mapping gives labels to names or callables.
+    keys, partitions, key, weight, key_serializer, topic
+        As for `spread`. For two topics, the first two arguments are the topics.
+    partitioners : iterable, or mapping
+        Two or more names from `pabal.explore`, or callables. A mapping gives them labels.
+    consumers, assignor
+        For two topics: a group that would read both, as for `spread`. By default, that of a plan.
+    group : str, optional
+        Instead, a group that is reading both topics.
 
     Examples
     --------
@@ -190,7 +241,18 @@ def compare(
          AA        1     3             3           3
     (empty)        1     3             3         any  differs
     """
-    count = whole(partitions, "partitions", 1, MAX_COUNT)
+    if isinstance(partitions, Spread | Topic):
+        return Comparison(*pairing_of(keys, partitions, key, consumers, assignor, group))
+    if consumers or assignor or group:
+        raise TypeError(
+            "consumers, assignor and group are for two topics, as in compare(orders, payments); "
+            "for the members that read one topic, use spread()"
+        )
+    if isinstance(partitions, Iterable):
+        raise TypeError(
+            "partitions is one number, or a second topic or spread(); to compare numbers of "
+            "partitions, use explore.advise(rows, keys=[...], partitions=[...])"
+        )
     if not isinstance(partitioners, Mapping):
         names = items(partitioners, "partitioners")
         partitioners = {getattr(one, "__name__", str(one)): one for one in names}
@@ -198,15 +260,24 @@ def compare(
             raise ValueError("partitioners has a name twice: give them labels with a dict")
     if len(partitioners) <= 1:
         raise ValueError(f"partitioners must name two or more, not {list(partitioners)}")
-    tallied = tally(keys, key_serializer, topic)
-    places = {label: tallied.places(count, one) for label, one in partitioners.items()}
-    rows = list(zip(*places.values(), strict=True))
+    tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
+    count = count_of(tallied, partitions)
+    placed = {label: place(tallied, count, one) for label, one in partitioners.items()}
+    first = next(iter(placed.values()))
+    if any(one.may_split for one in placed.values()):
+        names, counts, loads = first.by_key()
+        homes = [one.homes() for one in placed.values()]
+        # Like a scattered key, one that a partitioner divides has no partition of its own.
+        rows = [tuple(None if own[at][1:] else own[at][0] for own in homes) for at in homes[0]]
+    else:
+        names, counts, loads = first.keys, first.counts, first.loads
+        rows = list(zip(*(one.partitions for one in placed.values()), strict=True))
     differing = [index for index, row in enumerate(rows) if row.count(row[0]) < len(row)]
-    hottest = heapq.nlargest(_KEYS_SHOWN, range(len(rows)), key=tallied.counts.__getitem__)
+    hottest = heapq.nlargest(KEYS_SHOWN, range(len(rows)), key=loads.__getitem__)
     return Comparison(
-        {label: spread_of(tallied, chosen, count) for label, chosen in places.items()},
-        {tallied.keys[index]: rows[index] for index in differing},
-        sum(tallied.counts[index] for index in differing),
+        {label: spread_of(one) for label, one in placed.items()},
+        {names[index]: rows[index] for index in differing},
+        sum(counts[index] for index in differing),
         len(rows),
-        tuple((tallied.keys[index], tallied.counts[index], rows[index]) for index in hottest),
+        tuple((names[index], counts[index], rows[index]) for index in hottest),
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from itertools import cycle, repeat
@@ -10,32 +10,37 @@ from numbers import Number
 from random import Random
 from uuid import UUID
 
-from pabal import _core
-from pabal._base.arguments import TopicName, text, whole
+from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
+from pabal.explore.live_topics import readable
 from pabal.partitioning.drawn import with_fillings
-from pabal.partitioning.filling import Bar, Filling, bar_of
-from pabal.partitioning.key_counts import key_list, key_text, tally
-from pabal.partitioning.keys import encoded_keys, partitions_for
+from pabal.partitioning.filling import filling_of
+from pabal.partitioning.key_counts import Sends, Tally, key_text
+from pabal.partitioning.key_sources import Key, Weight, tally_of
 from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
+from pabal.partitioning.members import AssignorName, assigned, member_name
 from pabal.partitioning.picture import Picture
+from pabal.partitioning.placing import Choice, Placed, by_row, called, count_of, regrouped
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
-__all__ = ["partitioner_name", "sketch"]
+__all__ = ["sketch", "sketch_of"]
 
-_MOST = 100_000  # Partitions or consumers.
+_MOST_PARTITIONS = 100_000
 _RECORDS_PER_BATCH = 1200  # Of about 100 bytes each, with the default batch_size.
 
 
 @checking_keywords
 def sketch(
-    keys: Iterable[object],
-    partitions: int,
+    keys: object,
+    partitions: int | None = None,
     *,
-    partitioner: PartitionerName | Partitioner = "java",
+    key: Key = None,
+    weight: Weight = None,
+    partitioner: PartitionerName | Partitioner | None = None,
     consumers: int = 0,
+    assignor: AssignorName = "range",
     read: int = 0,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
@@ -47,11 +52,8 @@ def sketch(
 
     Parameters
     ----------
-    keys, partitions, partitioner, key_serializer, topic
-        As for `spread`.
-    consumers : int
-        The members of a group. They share the partitions as with the assignor ``range``. Other
-        assignors give each member as many partitions, but not always the same ones.
+    keys, partitions, key, weight, partitioner, consumers, assignor, key_serializer, topic
+        As for `spread`, which also adds up the load of each consumer.
     read : int
         How many records each consumer has had time to read, from its partitions in turn.
 
@@ -63,59 +65,57 @@ def sketch(
     0          1        ████          0:UA            consumer 1  at 1, lag 0
     1          3        ████████████  0:AA 1:DL 2:AA  consumer 2  at 1, lag 2
     """
-    count = whole(partitions, "partitions", 1, _MOST)
-    names = [f"consumer {one + 1}" for one in range(whole(consumers, "consumers", 0, _MOST))]
-    if whole(read, "read") and not names:
+    tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
+    return sketch_of(tallied, count_of(tallied, partitions), partitioner, consumers, assignor, read)
+
+
+def sketch_of(
+    tallied: Tally, partitions: int, partitioner: Choice, consumers: int, assignor: str, read: int
+) -> Picture:
+    """Return the `sketch` of counted keys."""
+    count = whole(partitions, "partitions", 1, _MOST_PARTITIONS)
+    group = assigned(assignor, {"": count}, consumers)
+    owned = {member_name(member): sorted(at for _, at in own) for member, own in group.items()}
+    if whole(read, "read") and not group:
         raise ValueError("read needs a consumer: pass consumers=1 or more")
-    given = key_list(keys, key_serializer)
-    # A serializer is called once for each record, since it may be slow or count its calls.
-    data = (
-        given
-        if key_serializer is None
-        else encoded_keys(given, key_serializer, text(topic, "topic"))
-    )
-    places = partitions_for(data, count, partitioner=partitioner, topic=topic)
-    logs: list[list[int]] = [[] for _ in range(count)]  # Indexes of the keys.
+    sends, rows = tallied.sends(), by_row(tallied, count, partitioner)
+    if callable(partitioner):
+        decided = called(tallied, sends, count, partitioner)
+    else:
+        decided = list(map(rows.partitions.__getitem__, sends.rows))
     choices = cycle(range(count)) if partitioner == "round_robin" else _sticky(count)
-    for record, partition in enumerate(places):
-        logs[next(choices) if partition is None else partition].append(record)
-    shown = fullest([len(log) for log in logs])
-    lanes = [
-        Lane(index, 0, len(log), len(log), _newest(log, given) if index in shown else {})
-        for index, log in enumerate(logs)
-    ]
+    places = [next(choices) if index is None else index for index in decided]
+    is_by_key = places == decided and not callable(partitioner) and not rows.is_read
+    placed = rows if is_by_key else regrouped(rows, sends, places)
+    counts, _ = placed.totals(placed.counts)
+    shown = fullest(counts)
+    newest = _newest(tallied, sends, places, {index: counts[index] for index in shown})
+    lanes = [Lane(at, 0, size, size, newest.get(at, {})) for at, size in enumerate(counts)]
+    pairs = zip(decided, sends.counts or repeat(1), strict=False)
     picture = Picture(
-        partitioner_name(partitioner),
-        tuple(_shared(lanes, names, read) if names else lanes),
+        placed.partitioner or tallied.topic,
+        tuple(_shared(lanes, owned, read) if owned else lanes),
         shown,
-        group="group" if names else None,
-        idle_members=tuple(names[count:]),
-        notes=tuple(_notes(partitioner, places.count(None))),
+        group="group" if owned else None,
+        idle_members=tuple(name for name, own in owned.items() if not own),
+        notes=tuple(_notes(placed.partitioner, sum(n for at, n in pairs if at is None))),
     )
-    if not is_crowded(picture.counts):
+    if not is_crowded(counts) and not placed.unit:
         return picture
-    drawn = sorted(shown, key=lambda index: -len(logs[index]))
-    # A serializer's bytes say less than the simple value that it was given.
-    pairs = () if data is given else zip(data, given, strict=True)
-    originals = {
-        _core.bytes_of(sent, "key"): str(key)
-        for sent, key in pairs
-        if isinstance(key, str | Number | date | UUID)
-    }
-    bars = tuple(_bar(index, [data[at] for at in logs[index]], originals) for index in drawn)
-    return with_fillings(picture, Filling(picture.counts, bars))
+    entries = zip(_labels(placed), placed.identities, placed.loads, strict=True)
+    loads, _ = placed.totals(placed.loads)
+    filling = filling_of(entries, placed.partitions, loads, most_bars=len(shown))
+    return with_fillings(picture, filling._replace(unit=placed.unit))
 
 
-def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
-    """Return the label of a partitioner."""
-    return getattr(partitioner, "__name__", str(partitioner))
-
-
-def _bar(partition: int, log: list[object], names: dict[bytes | None, str]) -> Bar:
-    """Counts the keys of a log. ``names`` has what a serializer was given for some of them."""
-    own = tally(log, None, "topic")
-    keys = [names.get(sent, key) for key, sent in zip(own.keys, own.serialized, strict=True)]
-    return bar_of(partition, list(zip(keys, own.serialized, own.counts, strict=True)))
+def _labels(placed: Placed) -> list[object]:
+    """A serializer's bytes say less than the simple value that it was given."""
+    if placed.originals is None:
+        return placed.keys
+    return [
+        str(given) if isinstance(given, str | Number | date | UUID) else key
+        for key, given in zip(placed.keys, placed.originals, strict=True)
+    ]
 
 
 def _sticky(partition_count: int) -> Iterator[int]:
@@ -125,7 +125,7 @@ def _sticky(partition_count: int) -> Iterator[int]:
         yield from repeat(dice.randrange(partition_count), _RECORDS_PER_BATCH)
 
 
-def _notes(partitioner: PartitionerName | Partitioner, undecided_count: int) -> Iterator[str]:
+def _notes(partitioner: str, undecided_count: int) -> Iterator[str]:
     if not undecided_count:
         return
     if partitioner == "round_robin":
@@ -137,20 +137,34 @@ def _notes(partitioner: PartitionerName | Partitioner, undecided_count: int) -> 
     )
     if undecided_count > _RECORDS_PER_BATCH:
         yield f"This picture assumes {_RECORDS_PER_BATCH:,} records in a batch."
-    if partitioner in ("kafka-python", "aiokafka", "random"):
+    if partitioner in ("kafka-python", "aiokafka", "sarama", "random"):
         client = "librdkafka" if partitioner == "random" else partitioner
         yield f"{client} itself chooses a random partition for each record."
 
 
-def _newest(log: list[int], keys: list[object]) -> dict[int, str]:
-    return {offset: key_text(keys[log[offset]]) for offset in range(len(log))[-NEWEST_OFFSETS:]}
+def _newest(
+    tallied: Tally, sends: Sends, places: Sequence[int], ends: Mapping[int, int]
+) -> dict[int, dict[int, str]]:
+    """Returns the keys at the last offsets of the partitions that have these ends."""
+    keys: dict[int, list[str]] = {index: [] for index in ends}
+    room = {index: min(end, NEWEST_OFFSETS) for index, end in ends.items() if end}
+    given = tallied.originals or tallied.keys
+    for record in reversed(range(len(places))):
+        if not room:
+            break
+        if (index := places[record]) in room:
+            copies = min(sends.counts[record] if sends.counts else 1, room[index])
+            keys[index] += [key_text(given[sends.rows[record]])] * copies
+            room[index] -= copies
+            if not room[index]:
+                del room[index]
+    return {at: dict(enumerate(own[::-1], ends[at] - len(own))) for at, own in keys.items()}
 
 
-def _shared(lanes: list[Lane], names: list[str], read: int) -> list[Lane]:
-    each, extra = divmod(len(lanes), len(names))
+def _shared(lanes: list[Lane], owned: Mapping[str, list[int]], read: int) -> list[Lane]:
     shared: list[Lane] = []
-    for index, name in enumerate(names):
-        own = lanes[len(shared) : len(shared) + each + (index < extra)]
+    for name, partitions in owned.items():
+        own = [lanes[index] for index in partitions]
         left = read
         # A consumer reads equally from its partitions. If one has too few records, the rest is read
         # from the longer ones.

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Any
 
 from pabal._base.arguments import TopicName
 from pabal._base.libraries import library
 from pabal.explore.controls import Controls
-from pabal.explore.sketches import partitioner_name, sketch
-from pabal.partitioning.key_counts import key_list
+from pabal.explore.live_topics import readable
+from pabal.explore.sketches import sketch_of
+from pabal.partitioning.key_sources import Key, Weight, tally_of
 from pabal.partitioning.lanes import MOST_LANES
+from pabal.partitioning.members import AssignorName
 from pabal.partitioning.picture import Picture
+from pabal.partitioning.placing import partitioner_name
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
@@ -20,7 +22,7 @@ __all__ = ["Playground"]
 _PARTITIONERS: tuple[PartitionerName, ...] = (
     "java",
     "librdkafka",
-    "fnv1a",
+    "sarama",
     "sticky",
     "round_robin",
 )
@@ -47,18 +49,21 @@ class Playground(Controls):
 
     def __init__(
         self,
-        keys: Iterable[object],
+        keys: object,
         partitions: int = 3,
         *,
+        key: Key = None,
+        weight: Weight = None,
         partitioner: PartitionerName | Partitioner = "java",
         consumers: int = 2,
+        assignor: AssignorName = "range",
         read: int = 0,
         key_serializer: Serializer | Format | None = None,
         topic: TopicName = "topic",
     ) -> None:
         widgets = library("ipywidgets", "ipywidgets")
-        self._keys = key_list(keys, key_serializer)
-        self._fixed: dict[str, Any] = {"key_serializer": key_serializer, "topic": topic}
+        self._keys = tally_of(readable(keys), key, weight, key_serializer, topic)
+        self._assignor = assignor
         # This checks the arguments, which a slider would silently move into its range.
         self._sketch(partitions, partitioner=partitioner, consumers=consumers, read=read)
         offered: list[PartitionerName | Partitioner] = [*_PARTITIONERS, partitioner]
@@ -67,7 +72,7 @@ class Playground(Controls):
             "partitions": widgets.IntSlider(partitions, 1, max(partitions, MOST_LANES)),
             "partitioner": widgets.SelectionSlider(options=[*choices.items()], value=partitioner),
             "consumers": widgets.IntSlider(consumers, 0, max(consumers, _MOST_CONSUMERS)),
-            "read": widgets.IntSlider(read, 0, max(read, len(self._keys))),
+            "read": widgets.IntSlider(read, 0, max(read, sum(self._keys.counts))),
         }
         super().__init__(self.sliders, lambda **_: self.picture)
         self.sliders["read"].description = "each has read"
@@ -79,4 +84,4 @@ class Playground(Controls):
         return self._sketch(**(values if values["consumers"] else values | {"read": 0}))
 
     def _sketch(self, partitions: int, **values: Any) -> Picture:
-        return sketch(self._keys, partitions, **values, **self._fixed)
+        return sketch_of(self._keys, partitions, assignor=self._assignor, **values)

@@ -10,11 +10,12 @@ from typing import NamedTuple
 from pabal import _requests
 from pabal._base.notices import log_once
 from pabal._client.partitioners import partitions_for
-from pabal._client.placement import Rule
 from pabal._requests import Client
 from pabal.errors import GroupAuthorizationFailedError
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.sampling import newest_share
+from pabal.records import Record
+from pabal.settings import Partitioner, PartitionerName
 from pabal.tables.options import ReadOptions
 from pabal.tables.scan import Scan
 
@@ -54,7 +55,7 @@ class Backlog(NamedTuple):
 def backlogs_of(
     scan: Scan,
     positions: dict[str, dict[int, int]],
-    after: Rule,
+    after: tuple[PartitionerName | Partitioner, int],
     most_records: int,
     most_bytes: float,
 ) -> tuple[tuple[Backlog, ...], int]:
@@ -72,12 +73,7 @@ def backlogs_of(
         for listed in lists:
             for index, run in listed.by_partition().items():
                 records = [record for record in run if record.key is not None]
-                targets = partitions_for(
-                    [record.key for record in records],
-                    after.partition_count,
-                    partitioner=after.partitioner,
-                )
-                pairs = zip(records, targets, strict=True)
+                pairs = zip(records, _targets(records, *after), strict=True)
                 moving = [record for record, target in pairs if target not in (None, index)]
                 for group, own in positions.items():
                     first = bisect_left(moving, own[index], key=lambda record: record.offset)
@@ -98,6 +94,14 @@ def backlogs_of(
         for group, own in positions.items()
     )
     return backlogs, fetched_bytes
+
+
+def _targets(
+    records: list[Record], partitioner: PartitionerName | Partitioner, count: int
+) -> list[int | None]:
+    if callable(partitioner):
+        return [partitioner(one.topic, one.key, one.value, count) for one in records]
+    return partitions_for([one.key for one in records], count, partitioner=partitioner)
 
 
 def positions_of(client: Client, scan: Scan) -> dict[str, dict[int, int]]:

@@ -3,38 +3,66 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pabal._base.arguments import TopicName, whole
-from pabal._base.guesses import checking_keywords, guiding
+from pabal._base.arguments import items
+from pabal._base.guesses import guiding
+from pabal._base.libraries import library
 from pabal._base.plurals import counted
-from pabal._client.partitioners import MAX_COUNT
-from pabal.display import html_table, rich_table
+from pabal.display import html_table, rich_table, size_text, text_table
+from pabal.partitioning.capacity import BrokerLoad, Layout
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
-from pabal.partitioning.filling import Filling, filling_from, filling_of
-from pabal.partitioning.key_counts import Tally, key_text, tally
-from pabal.partitioning.key_drawing import draw_keys
+from pabal.partitioning.filling import Filling, amount_text, filling_from, filling_of
+from pabal.partitioning.flow_drawing import FlowBars
+from pabal.partitioning.flow_words import (
+    cluster_findings,
+    cluster_verdict,
+    group_findings,
+    group_verdict,
+    listed,
+    rate_text,
+)
+from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.key_drawing import LAG, WIDTH, KeyBars, summary_of
+from pabal.partitioning.key_words import share_text
+from pabal.partitioning.members import GroupPlan, MemberLoad, Rebalance
+from pabal.partitioning.placing import Placed
+from pabal.partitioning.sheet import Sheet
 from pabal.partitioning.skew import HOT, is_hot_key, skew_of
-from pabal.serializers import Format, Serializer
-from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
     from rich.table import Table
 
-__all__ = ["HOT", "Spread", "is_hot_key", "skew_of", "spread", "spread_of"]
+__all__ = ["HOT", "Plan", "Spread", "is_hot_key", "plan_of", "skew_of", "spread_of", "with_plan"]
 
 _HOTTEST_SHOWN = 5
 _BAR_CHARACTERS = 30
+_BARS_ABOVE_FLOW = 8  # The partitions that are drawn if members or brokers follow.
+
+
+class Plan(NamedTuple):
+    """What a `Spread` knows beyond its fields."""
+
+    placed: Placed | None = None
+    group: GroupPlan | None = None
+    layout: Layout | None = None
+    notes: tuple[str, ...] = ()
+
+
+class _Planned(Drawn):
+    __slots__ = ("_plan",)
 
 
 @guiding()
 @dataclass(frozen=True, repr=False)
-class Spread(Drawn):
+class Spread(_Planned):
     """The distribution of records over partitions by their keys.
 
-    A notebook draws which keys fill which partition, and `print` shows a table.
+    A notebook draws which keys fill which partition, followed by the members and the brokers that
+    carry them. `print` shows tables.
 
     Attributes
     ----------
@@ -47,12 +75,26 @@ class Spread(Drawn):
     scattered : int
         The records that are not in `counts`, because their key does not decide their partition.
         `skew` and `idle` assume that they are spread evenly, as they are in the long run.
+    weights : tuple of float
+        The weight of each partition, with its part of the scattered records; empty without weights.
+    key_count : int or None
+        The number of different keys, if a key lies in several partitions; otherwise None.
+    members : tuple
+        For each consumer: its ``name``, ``partitions``, ``load`` and ``share`` of the load.
+    brokers : tuple
+        For each broker: its id as ``broker``, its ``rack``, the partitions that it ``leads`` and
+        ``follows``, the ``share`` of the traffic that it leads, the bytes per second that are
+        ``incoming`` and ``outgoing``, and the bytes on its ``disk``.
     """
 
     counts: tuple[int, ...]
     keys: tuple[int, ...]
     hottest: tuple[tuple[Any, int, int], ...]
     scattered: int = 0
+    weights: tuple[float, ...] = ()
+    key_count: int | None = None
+    members: tuple[MemberLoad, ...] = ()
+    brokers: tuple[BrokerLoad, ...] = ()
 
     @property
     def partitions(self) -> int:
@@ -65,9 +107,15 @@ class Spread(Drawn):
         return sum(self.counts) + self.scattered
 
     @property
+    def loads(self) -> tuple[float, ...]:
+        """The weight of each partition, or else its records with its part of the scattered ones."""
+        part = self.scattered / self.partitions if self.scattered else 0
+        return self.weights or tuple(count + part for count in self.counts)
+
+    @property
     def skew(self) -> float:
-        """Records of the busiest partition divided by the mean; 1 is perfectly even."""
-        return skew_of(self.counts, self.scattered)
+        """Load of the busiest partition divided by the mean; 1 is perfectly even."""
+        return skew_of(self.weights) if self.weights else skew_of(self.counts, self.scattered)
 
     @property
     def idle(self) -> int:
@@ -75,32 +123,138 @@ class Spread(Drawn):
         return max(self.counts.count(0) - self.scattered, 0)
 
     @property
+    def idle_members(self) -> tuple[str, ...]:
+        """The consumers that have no partition, or only empty ones."""
+        return tuple(member.name for member in self.members if not member.load)
+
+    @property
+    def joining(self) -> Rebalance | None:
+        """What one more consumer does: the partitions ``moved``, and the ``members`` afterwards.
+
+        Real members have random ids, with which ``fewest`` to ``most`` partitions move.
+        """
+        return group.joining if (group := plan_of(self).group) else None
+
+    @property
+    def leaving(self) -> Rebalance | None:
+        """Like `joining`, if the busiest consumer leaves."""
+        return group.leaving if (group := plan_of(self).group) else None
+
+    @property
+    def busiest_shares(self) -> tuple[float, float] | None:
+        """Bounds on the busiest consumer's share, for any order in which the members join."""
+        return group.busiest_shares if (group := plan_of(self).group) else None
+
+    @property
+    def replicas(self) -> tuple[tuple[int, ...], ...]:
+        """The brokers of each partition, with the leader first; none if it is offline."""
+        return layout.surviving if (layout := plan_of(self).layout) else ()
+
+    def without(
+        self, *, broker: int | Iterable[int] | None = None, rack: str | None = None
+    ) -> Spread:
+        """Return the same topic after the loss of brokers or of a rack.
+
+        Examples
+        --------
+        >>> from pabal import explore
+        >>> plan = explore.spread(range(100), 6, brokers=3, racks=["a", "b", "c"])
+        >>> [(one.rack, len(one.leads)) for one in plan.without(rack="a").brokers]
+        [('b', 4), ('c', 2)]
+        """
+        plan = plan_of(self)
+        if (layout := plan.layout) is None:
+            raise ValueError("this spread has no brokers: pass brokers= to spread()")
+        if broker is None and rack is None:
+            raise TypeError("without() needs a broker= or a rack=")
+        given = () if broker is None else [broker] if isinstance(broker, int) else broker
+        lost = items(given, "broker")
+        if unknown := [one for one in lost if one not in layout.racks]:
+            raise ValueError(f"there is no broker {unknown[0]!r}, only {listed(layout.racks)}")
+        if rack is not None and not layout.in_rack(rack):
+            racks = listed(dict.fromkeys(filter(None, layout.racks.values())))
+            raise ValueError(f"there is no rack {rack!r}; the racks are {racks or 'not named'}")
+        lost += [] if rack is None else layout.in_rack(rack)
+        return with_plan(self, plan._replace(layout=layout.without(lost)))
+
+    @property
     def svg(self) -> str:
         """The drawing as SVG."""
-        keys = counted(sum(self.keys), "key", commas=True)
-        return draw_keys(
-            keys if any(self.keys) or not self.scattered else "scattered", self._filling()
-        )
+        plan, filling = plan_of(self), self._filling()
+        keys = counted(self._key_count(), "key", commas=True)
+        title = keys if any(self.keys) or not self.scattered else "scattered"
+        sheet = Sheet(title, summary_of(filling), WIDTH)
+        bars = KeyBars(sheet, self._with_carriers(filling))
+        bars.add_verdict()
+        bars.add_rows()
+        flow = FlowBars(sheet, filling)
+        if plan.group:
+            flow.add_members(plan.group, self.loads)
+        if plan.layout:
+            flow.add_brokers(plan.layout)
+        legend = [note for note in bars.legend() if note != LAG]
+        return sheet.finished([*plan.notes, *legend, *flow.legend])
 
     def __str__(self) -> str:
-        lines = [self._headline()]
+        lines, plan = [self._headline()], plan_of(self)
         for partition, bar in enumerate(self._bars()):
             records = counted(self.counts[partition], "record", commas=True)
             keys = counted(self.keys[partition], "key", commas=True)
-            lines.append(f"{partition:>4} {bar:<{_BAR_CHARACTERS}} {records}, {keys}")
-        hot = ", ".join(f"{key_text(key)} ({count:,})" for key, count, _ in self.hottest)
-        return "\n".join([*lines, f"hottest keys: {hot}"] if hot else lines)
+            weight = f", weight {amount_text(self.weights[partition])}" if self.weights else ""
+            lines.append(f"{partition:>4} {bar:<{_BAR_CHARACTERS}} {records}, {keys}{weight}")
+        if hot := ", ".join(f"{key_text(key)} ({count:,})" for key, count, _ in self.hottest):
+            lines.append(f"hottest keys: {hot}")
+        for (finding, figures), columns, rows, findings in self._flow_tables():
+            lines += ["", f"{finding}. {figures}".strip(), text_table(columns, rows), *findings]
+        return "\n".join([*lines, *plan.notes])
 
     __repr__ = __str__
 
-    def __rich__(self) -> Table:
+    def __rich__(self) -> Table | str:
+        if self.members or self.brokers:
+            return library("rich.markup", "rich").escape(str(self))  # type: ignore[no-any-return]
         rows = [(*row, bar) for row, bar in zip(self._rows(), self._bars(), strict=True)]
-        return rich_table(self._headline(), ("partition", "records", "keys", ""), rows)
+        return rich_table(self._headline(), (*self._columns(), ""), rows)
 
     def _repr_html_(self) -> str:
-        columns = ("partition", "records", "keys")
-        table = html_table(self._headline(), columns, self._rows(), self._lengths())
-        return above_table(self.svg, table)
+        tables = [html_table(self._headline(), self._columns(), self._rows(), self._lengths())]
+        tables += [html_table(title, *table) for (title, _), *table, _ in self._flow_tables()]
+        return above_table(self.svg, "".join(tables))
+
+    def _flow_tables(self) -> Iterator[tuple[Any, ...]]:
+        """Yields the verdict, the columns, the rows and the findings of members and brokers."""
+        _, group, layout, _ = plan_of(self)
+        if group:
+            rows = [
+                [one.name, share_text(one.share), listed(one.partitions) or "-"]
+                for one in self.members
+            ]
+            columns = ["member", "load", "partitions"]
+            yield group_verdict(group), columns, rows, group_findings(group)
+        if layout:
+            rows = [_broker_row(one) for one in self.brokers]
+            columns = ["broker", "rack", "leads", "in", "out", "disk", "led partitions"]
+            yield cluster_verdict(layout), columns, rows, cluster_findings(layout)
+
+    def _with_carriers(self, filling: Filling) -> Filling:
+        """Keeps the fullest partitions, and names the member and the leader of each."""
+        if not self.members and not self.brokers:
+            return filling
+        readers = {index: one.name for one in self.members for index in one.partitions}
+        leaders = {index: f"on broker {one.broker}" for one in self.brokers for index in one.leads}
+        bars = (
+            bar._replace(
+                reader=readers.get(bar.partition, ""), progress=leaders.get(bar.partition, "")
+            )
+            for bar in filling.bars[:_BARS_ABOVE_FLOW]
+        )
+        return filling._replace(bars=tuple(bars))
+
+    def _key_count(self) -> int:
+        return sum(self.keys) if self.key_count is None else self.key_count
+
+    def _columns(self) -> tuple[str, ...]:
+        return ("partition", "records", "keys", *["weight"] * bool(self.weights))
 
     def _repr_svg_(self) -> str:
         return self.svg
@@ -114,14 +268,15 @@ class Spread(Drawn):
         )
 
     def _rows(self) -> list[tuple[str, ...]]:
+        columns = (range(self.partitions), self.counts, self.keys, self.weights)
         return [
-            (str(partition), f"{count:,}", f"{self.keys[partition]:,}")
-            for partition, count in enumerate(self.counts)
+            (str(partition), f"{count:,}", f"{keys:,}", *map(amount_text, weight))
+            for partition, count, keys, *weight in zip(*filter(None, columns), strict=True)
         ]
 
     def _lengths(self) -> list[float]:
-        most = max(self.counts) or 1
-        return [count / most for count in self.counts]
+        most = max(sizes := self.weights or self.counts) or 1
+        return [size / most for size in sizes]
 
     def _bars(self) -> list[str]:
         return ["█" * round(length * _BAR_CHARACTERS) for length in self._lengths()]
@@ -130,53 +285,54 @@ class Spread(Drawn):
         scattered = f" ({self.scattered:,} scattered)" if self.scattered else ""
         return (
             f"{counted(self.records, 'record', commas=True)}{scattered}, "
-            f"{counted(sum(self.keys), 'key', commas=True)}, "
+            f"{counted(self._key_count(), 'key', commas=True)}, "
             f"{counted(self.partitions, 'partition')}: skew {self.skew:.2f}, {self.idle} idle"
         )
 
 
-@checking_keywords
-def spread(
-    keys: Iterable[object],
-    partitions: int,
-    *,
-    partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | Format | None = None,
-    topic: TopicName = "topic",
-) -> Spread:
-    """Count the records of each partition, for one key per record.
-
-    The arguments are those of `partitions_for`. A callable partitioner is called once for each
-    different key. ``keys`` may also be a `collections.Counter` or the result of ``value_counts()``.
-
-    Examples
-    --------
-    >>> print(spread(["AA"] * 4 + ["DL", "UA"], partitions=2))
-    6 records, 3 keys, 2 partitions: skew 1.67, 0 idle
-       0 ██████                         1 record, 1 key
-       1 ██████████████████████████████ 5 records, 2 keys
-    hottest keys: AA (4), DL (1), UA (1)
-    >>> spread(["AA", "DL", "", None], partitions=2, partitioner="librdkafka").scattered
-    2
-    """
-    count = whole(partitions, "partitions", 1, MAX_COUNT)
-    tallied = tally(keys, key_serializer, topic)
-    return spread_of(tallied, tallied.places(count, partitioner), count)
+def _broker_row(one: BrokerLoad) -> list[str]:
+    traffic = ("-" if rate is None else rate_text(rate) for rate in (one.incoming, one.outgoing))
+    disk = size_text(None if one.disk is None else round(one.disk))
+    place = str(one.broker), one.rack or "-"
+    return [*place, share_text(one.share), *traffic, disk, listed(one.leads) or "-"]
 
 
-def spread_of(tallied: Tally, places: Sequence[int | None], partitions: int) -> Spread:
+def plan_of(found: Spread) -> Plan:
+    """Return what a spread knows beyond its fields."""
+    return getattr(found, "_plan", Plan())
+
+
+def with_plan(found: Spread, plan: Plan) -> Spread:
+    """Return a copy of a spread with these members and brokers."""
+    members = plan.group.members if plan.group else ()
+    copy = replace(found, members=members, brokers=plan.layout.brokers if plan.layout else ())
+    object.__setattr__(copy, "_plan", plan)
+    return with_fillings(copy, *found._fillings)
+
+
+def spread_of(placed: Placed) -> Spread:
     """Return the distribution of keys that have these partitions."""
-    counts = [0] * partitions
-    distinct = [0] * partitions
-    for count, place in zip(tallied.counts, places, strict=True):
-        if place is not None:
-            counts[place] += count
-            distinct[place] += 1
-    placed = (index for index, place in enumerate(places) if place is not None)
+    places, loads, count = placed.partitions, placed.loads, placed.partition_count
+    counts, scattered = placed.totals(placed.counts)
+    rows = Counter(places)
+    keys = tuple(rows[index] for index in range(count))
+    decided: Any = range(len(places))
+    if scattered:
+        decided = [row for row in decided if places[row] is not None]
     hottest = tuple(
-        (tallied.keys[index], tallied.counts[index], places[index] or 0)
-        for index in heapq.nlargest(_HOTTEST_SHOWN, placed, key=tallied.counts.__getitem__)
+        (placed.keys[row], placed.counts[row], places[row] or 0)
+        for row in heapq.nlargest(_HOTTEST_SHOWN, decided, key=loads.__getitem__)
     )
-    found = Spread(tuple(counts), tuple(distinct), hottest, sum(tallied.counts) - sum(counts))
-    entries = zip(tallied.keys, tallied.serialized, tallied.counts, strict=True)
-    return with_fillings(found, filling_of(entries, places, counts))
+    sums, rest = placed.totals(loads) if placed.unit else (counts, scattered)
+    weights = tuple(one + rest / count if rest else one for one in sums) if placed.unit else ()
+    key_count = len({placed.identities[row] for row in decided}) if placed.may_split else sum(keys)
+    found = Spread(
+        tuple(counts),
+        keys,
+        hottest,
+        scattered,
+        weights,
+        None if key_count == sum(keys) else key_count,
+    )
+    entries = zip(placed.keys, placed.identities, loads, strict=True)
+    return with_fillings(found, filling_of(entries, places, sums)._replace(unit=placed.unit))

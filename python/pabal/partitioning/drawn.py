@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from pabal.partitioning.filling import Filling
-from pabal.partitioning.svg import in_page, saved
+from pabal.partitioning.reports import saved_as
+from pabal.partitioning.svg import in_page
 
 __all__ = ["Drawn", "above_table", "with_fillings"]
 
@@ -32,8 +33,10 @@ class Drawn:
         """The drawing as SVG."""
         raise NotImplementedError
 
-    def save(self, path: str | os.PathLike[str]) -> Path:
-        """Write the drawing to an SVG file, and return its path.
+    def save(self, path: str | os.PathLike[str], *more: object) -> Path:
+        """Write the drawing to an SVG file, or a report to an HTML file, and return its path.
+
+        A report goes on with ``more``: other results, data frames, and paragraphs of text.
 
         Examples
         --------
@@ -41,7 +44,7 @@ class Drawn:
         >>> explore.sketch(["AA", "DL"], 2).save(cluster.data_dir / "keys.svg").name
         'keys.svg'
         """
-        return saved(self.svg, path)
+        return saved_as(path, self, *more, svg=self.svg)
 
 
 D = TypeVar("D", bound=Drawn)

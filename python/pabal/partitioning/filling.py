@@ -15,6 +15,7 @@ __all__ = [
     "Bar",
     "Filling",
     "KeyPart",
+    "amount_text",
     "bar_of",
     "filling_from",
     "filling_of",
@@ -57,6 +58,7 @@ class Filling(NamedTuple):
     scattered_count: int = 0  # The records of all such keys, which are not in `counts`.
     sample_count: int = 0  # The records from which keys are estimated, if any are.
     is_chosen: bool = False  # Whether the user has named the partitions to draw.
+    unit: str = ""  # What the numbers measure, if they are weights instead of records.
 
     @property
     def records(self) -> int:
@@ -70,7 +72,10 @@ class Filling(NamedTuple):
 
 
 def filling_of(
-    entries: Iterable[tuple[Any, Any, int]], partitions: Sequence[int | None], counts: Sequence[int]
+    entries: Iterable[tuple[Any, Any, Any]],
+    partitions: Sequence[int | None],
+    counts: Sequence[Any],
+    most_bars: int = FEW_BARS,
 ) -> Filling:
     """Return the filling for counted keys.
 
@@ -82,9 +87,11 @@ def filling_of(
         The partition of each entry; None if its records are scattered.
     counts : sequence of int
         The records of each partition.
+    most_bars : int
+        The partitions that are drawn if not all fit.
     """
     drawn = sorted(fullest(counts), key=lambda partition: -counts[partition])
-    drawn = drawn if len(drawn) == len(counts) else drawn[:FEW_BARS]
+    drawn = drawn if len(drawn) == len(counts) else drawn[:most_bars]
     own: dict[int | None, list[tuple[Any, Any, int]]] = {index: [] for index in [*drawn, None]}
     for entry, partition in zip(entries, partitions, strict=True):
         if partition in own:
@@ -104,6 +111,17 @@ def filling_from(
         for bar in known.bars
     )
     return known._replace(bars=tuple(bars))
+
+
+def amount_text(amount: float) -> str:
+    """Return a number of records, or a weight.
+
+    Examples
+    --------
+    >>> amount_text(12_000), amount_text(1234.5678), amount_text(0.123456)
+    ('12,000', '1,235', '0.123')
+    """
+    return f"{amount:,.0f}" if amount >= 100 else f"{amount:.3g}"
 
 
 def bar_of(partition: int, entries: Sequence[tuple[Any, Any, int]]) -> Bar:

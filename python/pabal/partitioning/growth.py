@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import TopicName, whole
-from pabal._base.guesses import checking_keywords, guiding
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
-from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, percent, rich_table
 from pabal.partitioning.distribution import Spread, spread_of
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
 from pabal.partitioning.filling import Filling
-from pabal.partitioning.key_counts import tally
+from pabal.partitioning.key_counts import Tally
 from pabal.partitioning.key_drawing import WIDTH, KeyBars
+from pabal.partitioning.placing import Choice, Placed, place
 from pabal.partitioning.sheet import Sheet
-from pabal.serializers import Format, Serializer
-from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
     from rich.table import Table
 
-__all__ = ["Growth", "add_partitions"]
+__all__ = ["Growth", "changed_homes", "growth_of"]
 
 _COLUMNS = ("", "before", "after", "moving")
 _MOST_BARS = 16  # On each side.
@@ -55,7 +52,7 @@ class Growth(Drawn):
     @property
     def moved_keys_share(self) -> float:
         """Share of the keys that move."""
-        keys = sum(self.before.keys)
+        keys = self.before._key_count()
         return len(self.moved) / keys if keys else 0.0
 
     @property
@@ -71,7 +68,7 @@ class Growth(Drawn):
             self._headline(), f"{keys} of the keys move, with {records} of the records", WIDTH
         )
         fillings = self._fillings or (self.before._filling(), self.after._filling())
-        most = max(*self.before.counts, *self.after.counts)
+        most = max(max(filling.counts) for filling in fillings)
         notes = [_HATCHING] * bool(self.moved)
         for side, filling in zip(("Before", "After"), fillings, strict=True):
             bars = KeyBars(sheet, filling._replace(bars=filling.bars[:_MOST_BARS]), most)
@@ -82,7 +79,7 @@ class Growth(Drawn):
         return sheet.finished(notes)
 
     def __str__(self) -> str:
-        keys = counted(sum(self.before.keys), "key", commas=True)
+        keys = counted(self.before._key_count(), "key", commas=True)
         records = counted(self.before.records, "record", commas=True)
         move = "moves" if len(self.moved) == 1 else "move"
         have = "has" if self.moved_records == 1 else "have"
@@ -109,7 +106,7 @@ class Growth(Drawn):
         return f"{self.before.partitions} → {counted(self.after.partitions, 'partition')}"
 
     def _rows(self) -> list[tuple[str, ...]]:
-        keys, records = sum(self.before.keys), self.before.records
+        keys, records = self.before._key_count(), self.before.records
         share, weight = self.moved_keys_share, self.moved_records_share
         return [
             ("keys", f"{keys:,}", f"{keys:,}", f"{len(self.moved):,} ({percent(share)})"),
@@ -124,49 +121,54 @@ class Growth(Drawn):
         ]
 
 
-@checking_keywords
-def add_partitions(
-    keys: Iterable[object],
-    before: int,
-    after: int,
-    *,
-    partitioner: PartitionerName | Partitioner = "java",
-    key_serializer: Serializer | Format | None = None,
-    topic: TopicName = "topic",
-) -> Growth:
-    """Return the keys that move when a topic grows from ``before`` to ``after`` partitions.
+def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> Growth:
+    """Return the result of `pabal.explore.add_partitions` for counted keys."""
+    if after < before:
+        raise ValueError(
+            f"a topic cannot shrink from {before:,} to {counted(after, 'partition')}: after is the "
+            f"new total. For a new topic with {after:,}, use spread()"
+        )
+    # A topic's keys move from where they are, whichever partitioner the producers get.
+    is_present = tallied.origin is not None and tallied.origin.partition_count == before
+    old = place(tallied, before, None if is_present else partitioner)
+    new = place(tallied, after, partitioner)
+    changes = changed_homes(old, new)
+    moved = {
+        key: changes[identity]
+        for key, identity in zip(old.keys, old.identities, strict=True)
+        if identity in changes
+    }
 
-    The other arguments are those of `spread`. Scattered records have no order to lose, and do not
-    count as moving.
+    def moving(placed: Placed, numbers: Sequence[Any]) -> list[Any]:
+        pairs = zip(placed.identities, numbers, strict=True)
+        return placed.totals(number * (identity in changes) for identity, number in pairs)[0]
 
-    Examples
-    --------
-    >>> print(add_partitions(["AA", "DL", "UA", "B6", "AA"], before=2, after=3))
-    2 → 3 partitions
-      3 of 4 keys move (75%)
-      4 of 5 records have such a key (80%)
-      skew 1.20 → 1.80
-    """
-    before = whole(before, "before", 1, MAX_COUNT)
-    after = whole(after, "after", 1, MAX_COUNT)
-    tallied = tally(keys, key_serializer, topic)
-    old_places = tallied.places(before, partitioner)
-    new_places = tallied.places(after, partitioner)
-    moved: dict[Any, tuple[int, int]] = {}
-    leaving, arriving = [0] * before, [0] * after
-    for key, count, old, new in zip(
-        tallied.keys, tallied.counts, old_places, new_places, strict=True
-    ):
-        if old != new and old is not None and new is not None:
-            moved[key] = (old, new)
-            leaving[old] += count
-            arriving[new] += count
-    first, second = spread_of(tallied, old_places, before), spread_of(tallied, new_places, after)
+    first, second = spread_of(old), spread_of(new)
     return with_fillings(
-        Growth(first, second, moved, sum(leaving)),
-        _with_moves(first._filling(), leaving, moved, "→ {1}"),
-        _with_moves(second._filling(), arriving, moved, "← {0}"),
+        Growth(first, second, moved, sum(moving(old, old.counts))),
+        _with_moves(first._filling(), moving(old, old.loads), moved, "→ {1}"),
+        _with_moves(second._filling(), moving(new, new.loads), moved, "← {0}"),
     )
+
+
+def changed_homes(old: Placed, new: Placed) -> dict[Any, tuple[int, int]]:
+    """Return an old and a new partition for each of the identities whose partitions change."""
+    if not old.may_split and not new.may_split:
+        rows = zip(old.identities, old.partitions, new.partitions, strict=True)
+        return {
+            identity: (first, second)
+            for identity, first, second in rows
+            if first != second and first is not None and second is not None
+        }
+    changes, later = {}, new.homes()
+    for identity, before in old.homes().items():
+        after = later.get(identity, before)
+        if identity is not None and set(before) != set(after):
+            first = next((one for one in before if one not in after), before[0])
+            second = next((one for one in after if one not in before), after[0])
+            if first is not None and second is not None:
+                changes[identity] = first, second
+    return changes
 
 
 def _with_moves(

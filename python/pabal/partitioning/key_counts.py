@@ -4,131 +4,181 @@ from __future__ import annotations
 
 import zlib
 from collections import Counter
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import repeat
 from numbers import Integral
-from typing import Any
+from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal._base.arguments import TopicName, text, whole
 from pabal._base.frame_values import python_value, text_counts
-from pabal._client.partitioners import partitions_for
 from pabal.display import printable
 from pabal.partitioning.keys import encoded_keys, key_items
-from pabal.rows.frames import library_of
 from pabal.serializers import Format, Serializer
-from pabal.settings import Partitioner, PartitionerName
+from pabal.settings import PartitionerName
 
-__all__ = ["Tally", "key_list", "key_text", "tally"]
+__all__ = ["Origin", "Sends", "Tally", "key_text", "merged", "summed", "tally", "tally_of_counts"]
 
 _LONGEST_TEXT, _END_LETTERS = 40, 16
+_MOST_SENDS = 2_000_000  # For counted keys. Beyond this, a send stands for several records.
+
+
+class Sends(NamedTuple):
+    """The records in the order in which a producer gets them."""
+
+    rows: Sequence[int]  # Each record's row in the tally.
+    values: Iterable[bytes | None]
+    measures: Mapping[str, Sequence[float]] = {}  # Like a tally's, but for each record.
+    counts: Sequence[int] | None = None  # The records that each stands for, if not one.
+
+
+class Origin(NamedTuple):
+    """The topic from which keys were read."""
+
+    partition_count: int
+    partitioner: PartitionerName  # The likeliest.
+    homes: list[int]  # The partition of each row.
+    is_sampled: bool
+    has_own_keys: bool = True  # Otherwise the keys are made of fields of the values.
 
 
 @dataclass(frozen=True)
 class Tally:
-    """The keys that differ once serialized, in three lists of the same order.
+    """Keys with their records, in lists of the same order.
+
+    There is a row for each key that differs once serialized. A key that was read from a topic has a
+    row for each of its partitions.
 
     Attributes
     ----------
     keys : list
-        Each key as it was given if it is a str, bytes or an integer; otherwise as bytes.
+        Each key as it was given if it is a str, bytes or an integer; otherwise as bytes. A key that
+        was read with a schema is JSON.
     serialized : list
         What the producer would hash.
     counts : list of int
         The number of records.
     topic : str
         The name that a callable partitioner gets.
+    sends : callable
+        Returns the single records.
+    originals : list or None
+        What the serializer was given, where `keys` lacks it.
+    measures : dict of str to list
+        The ``"weight"`` and the ``"size"`` of each row's records, if they were asked for.
+    unit : str
+        What the weights measure; empty without them.
     """
 
     keys: list[Any]
     serialized: list[Any]
     counts: list[int]
     topic: str
+    sends: Callable[[], Sends] = field(compare=False, repr=False)
+    originals: list[Any] | None = field(default=None, compare=False, repr=False)
+    measures: Mapping[str, list[float]] = field(default_factory=dict, repr=False)
+    unit: str = field(default="", repr=False)
+    origin: Origin | None = field(default=None, repr=False)
 
-    def places(self, count: int, partitioner: PartitionerName | Partitioner) -> list[int | None]:
-        """Return the partition of each key in a topic with ``count`` partitions."""
-        return partitions_for(self.serialized, count, partitioner=partitioner, topic=self.topic)
 
-
-def tally(
-    keys: Iterable[object], key_serializer: Serializer | Format | None, topic: TopicName
-) -> Tally:
-    """Count the records of each key.
+def tally(keys: Any, key_serializer: Serializer | Format | None, topic: str) -> Tally:
+    """Count the records of each key, given one key for each record.
 
     Examples
     --------
     >>> tally(["AA", None, b"AA"], None, "flights")
     Tally(keys=['AA', None], serialized=[b'AA', None], counts=[2, 1], topic='flights')
     """
-    topic = text(topic, "topic")
-    if (pairs := _counted(keys)) is not None:
-        data = encoded_keys([key for key, _ in pairs], key_serializer, topic)
-        return _merged(pairs, data, topic)
     texts = text_counts(keys)
-    given = key_list(keys, key_serializer) if texts is None else list(texts)
+    given = _key_list(keys, key_serializer) if texts is None else list(texts)
     kinds = set(map(type, given)) - {type(None)}
     is_text = all(issubclass(kind, str | bytes) for kind in kinds)
     # Other keys may be unhashable, or equal although their bytes differ, like 1 and 1.0.
     if not is_text and (len(kinds) > 1 or not issubclass(next(iter(kinds)), Integral)):
-        counts: Counter[Any] = Counter(_as_bytes(encoded_keys(given, key_serializer, topic)))
-        return Tally(list(counts), list(counts), list(counts.values()), topic)
+        sent = _as_bytes(encoded_keys(given, key_serializer, topic))
+        counts: Counter[Any] = Counter(sent)
+        distinct = list(counts)
+
+        def sends_of_bytes() -> Sends:
+            return Sends(_indexes(sent, distinct), repeat(None))
+
+        originals = list(dict(zip(sent, given, strict=True)).values())
+        return Tally(distinct, distinct, list(counts.values()), topic, sends_of_bytes, originals)
     counts = Counter(given) if texts is None else texts
     distinct = list(counts)
     data = encoded_keys(distinct, key_serializer, topic)
+
+    def sends() -> Sends:
+        each = given if texts is None else key_items(keys, None)
+        return Sends(_indexes(each, distinct), repeat(None))
+
     if data is distinct and len(kinds) <= 1:
-        return Tally(distinct, data, list(counts.values()), topic)
-    return _merged(counts.items(), data, topic)
+        return Tally(distinct, data, list(counts.values()), topic, sends)
+    return merged(Tally(distinct, data, list(counts.values()), topic, sends))
 
 
-def key_list(keys: Iterable[object], key_serializer: Serializer | Format | None) -> list[Any]:
-    """Return one key for each record."""
-    if (pairs := _counted(keys)) is not None:
-        return [key for key, count in pairs for _ in range(count)]
-    if isinstance(keys, Mapping):
-        raise TypeError(
-            f"keys must be a list, one column or a Counter, not {type(keys).__name__}; "
-            "if it has the number of records for each key, pass collections.Counter(keys)"
-        )
+def tally_of_counts(
+    pairs: list[tuple[Any, int]], key_serializer: Serializer | Format | None, topic: str
+) -> Tally:
+    """Return the tally of keys that are already counted."""
+    keys, counts = [key for key, _ in pairs], [count for _, count in pairs]
+
+    def sends() -> Sends:
+        step = -(-sum(counts) // _MOST_SENDS)
+        rows, parts = list[int](), list[int]()
+        for row, count in enumerate(counts):
+            whole, rest = divmod(count, step)
+            parts += [step] * whole + [rest] * bool(rest)
+            rows += [row] * (len(parts) - len(rows))
+        return Sends(rows, repeat(None), counts=parts if step > 1 else None)
+
+    return merged(Tally(keys, encoded_keys(keys, key_serializer, topic), counts, topic, sends))
+
+
+def merged(found: Tally) -> Tally:
+    """Return the tally in which keys with the same bytes are one."""
+    data, keys, counts = _as_bytes(found.serialized), found.keys, found.counts
+    measures, sends = found.measures, found.sends
+    if len(distinct := list(dict.fromkeys(data))) < len(data):
+        rows = _indexes(data, distinct)
+        firsts = dict(zip(reversed(data), reversed(keys), strict=True))
+        keys, counts = [firsts[one] for one in distinct], summed(rows, counts, len(distinct))
+        measures = {name: summed(rows, own, len(distinct)) for name, own in measures.items()}
+
+        def sends() -> Sends:
+            each = found.sends()
+            return each._replace(rows=[rows[row] for row in each.rows])
+
+    if set(map(type, keys)) <= {str, bytes, int, type(None)}:
+        return Tally(keys, distinct, counts, found.topic, sends, None, measures)
+    pairs = zip(keys, distinct, strict=True)
+    plain = [one if isinstance(key, dict) else python_value(key) for key, one in pairs]
+    return Tally(plain, distinct, counts, found.topic, sends, keys, measures)
+
+
+def summed(rows: Iterable[int], numbers: Iterable[Any], row_count: int) -> list[Any]:
+    """Return the sum of the numbers for each row.
+
+    Examples
+    --------
+    >>> summed([0, 2, 0], [5, 6, 7], 3)
+    [12, 0, 6]
+    """
+    sums = [0] * row_count
+    for row, number in zip(rows, numbers, strict=False):
+        sums[row] += number
+    return sums
+
+
+def _key_list(keys: Any, key_serializer: Serializer | Format | None) -> list[Any]:
     given = key_items(keys, key_serializer)
     if given and key_serializer is None and all(hasattr(given[0], n) for n in ("key", "offset")):
-        raise TypeError("keys must be the keys of the records, such as topic.read().keys")
+        raise TypeError("pass the topic, or the keys of the records, such as topic.read().keys")
     return given
 
 
-def _counted(keys: Any) -> list[tuple[Any, int]] | None:
-    """Return each key with its records, for a Counter or the result of ``value_counts()``."""
-    library = library_of(type(keys))
-    if isinstance(keys, Counter):
-        distinct, counts = list(keys), list(keys.values())
-    elif library == "polars" and getattr(keys, "columns", [])[1:] == ["count"]:
-        distinct, counts = key_items(keys[:, 0], None), keys["count"].to_list()
-    elif library == "pandas" and type(keys).__name__ == "Series" and _has_counts(keys):
-        distinct, counts = key_items(keys.index, None), keys.tolist()
-    else:
-        return None
-    pairs = zip(distinct, counts, strict=True)
-    return [(key, int(count)) for key, count in pairs if whole(count, f"the count of {key!r}")]
-
-
-def _has_counts(series: Any) -> bool:
-    """``value_counts()`` names its result, and ``groupby().size()`` only the index."""
-    is_size = series.name is None and all(series.index.names)
-    return series.dtype.kind in "iu" and (series.name == "count" or is_size)
-
-
-def _merged(pairs: Iterable[tuple[Any, int]], data: list[Any], topic: str) -> Tally:
-    """Return the tally in which keys with the same bytes are one."""
-    merged: dict[bytes | None, int] = {}
-    first: list[Any] = []
-    for (key, count), one in zip(pairs, _as_bytes(data), strict=True):
-        if one in merged:
-            merged[one] += count
-        else:
-            merged[one] = count
-            first.append(one if isinstance(key, dict) else key)
-    if not set(map(type, first)) <= {str, bytes, int, type(None)}:
-        first = list(map(python_value, first))
-    return Tally(first, list(merged), list(merged.values()), topic)
+def _indexes(items: Iterable[Any], distinct: Sequence[Any]) -> list[int]:
+    return list(map(dict(zip(distinct, range(len(distinct)), strict=True)).__getitem__, items))
 
 
 def _as_bytes(keys: list[Any]) -> list[bytes | None]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pabal._base.plurals import counted
 from pabal.display import WARNING_COLOR
-from pabal.partitioning.filling import Bar, Filling
+from pabal.partitioning.filling import Bar, Filling, amount_text
 from pabal.partitioning.key_row import BAR_HEIGHT, OTHERS_OPACITY, TEXT_SIZE, Axis, KeyRow
 from pabal.partitioning.key_words import KeyWords, share_text
 from pabal.partitioning.labels import shortened
@@ -14,9 +14,10 @@ from pabal.partitioning.lanes import MOST_LANES
 from pabal.partitioning.sheet import MARGIN, SMALL, Sheet
 from pabal.partitioning.svg import INK, box, caption, label, line, pixels, polygon
 
-__all__ = ["UPPER_BOUND", "WIDTH", "KeyBars", "draw_keys", "summary_of"]
+__all__ = ["LAG", "UPPER_BOUND", "WIDTH", "KeyBars", "draw_keys", "summary_of"]
 
 UPPER_BOUND = "≤ counts offsets, which is exact without transactions and compaction."
+LAG = "The orange line below a bar is its lag: the records that are not read yet."
 
 # Lengths are in pixels.
 WIDTH = 584
@@ -38,6 +39,8 @@ def summary_of(filling: Filling) -> str:
     """Return the size and the skew in words."""
     bound = "" if all(bar.is_exact for bar in filling.bars) else "at most "
     records = counted(filling.records, "record", commas=True)
+    if filling.unit:
+        records = f"{shortened(filling.unit, 20)} of {amount_text(filling.records)}"
     partitions = counted(len(filling.counts), "partition", commas=True)
     return f"{bound}{records} in {partitions}, skew {filling.skew:.2f}"
 
@@ -47,11 +50,11 @@ class KeyBars:
 
     def __init__(self, sheet: Sheet, filling: Filling, most: int = 0) -> None:
         self._sheet, self._filling, self._words = sheet, filling, KeyWords(filling)
-        most = max(most, *filling.counts, filling.scattered_count, 1)
+        most = max(most, *filling.counts, filling.scattered_count) or 1
         readers = [text for bar in filling.bars if bar.reader for text in _reader_lines(bar)]
         self._reader_width = max((pixels(text, SMALL) + _COLUMN_GAP for text in readers), default=0)
         self._edge = sheet.width - MARGIN - self._reader_width
-        right = self._edge - max(pixels(f"{filling.records:,}", TEXT_SIZE), 42) - _COLUMN_GAP
+        right = self._edge - max(pixels(amount_text(filling.records), TEXT_SIZE), 42) - _COLUMN_GAP
         self._even = sum(filling.counts) / len(filling.counts) if filling.counts[1:] else 0
         scale = (right - _LEFT) / most
         self._axis = Axis(_LEFT, right, scale, _LEFT + scale * self._even)
@@ -84,7 +87,8 @@ class KeyBars:
         """Explain what the labels do not."""
         filling = self._filling
         if filling.records:
-            yield "A percentage is a share of all records. Gray is a partition's other keys."
+            whole = self._words.whole
+            yield f"A percentage is a share of {whole}. Gray is a partition's other keys."
         if filling.sample_count:
             sample = counted(filling.sample_count, "record", commas=True)
             yield f"≈ marks an estimate from a sample of {sample}."
@@ -93,11 +97,13 @@ class KeyBars:
         if filling.scattered_count:
             yield "The records in the row “any” go to whichever partition the producer chooses."
         if any(bar.reader for bar in filling.bars):
-            yield "The orange line below a bar is its lag: the records that are not read yet."
+            yield LAG
 
     def _headings(self) -> Iterator[str]:
         yield caption(MARGIN, 11, "partition", SMALL)
-        yield caption(self._edge, 11, "records", SMALL, text_anchor="end")
+        yield caption(
+            self._edge, 11, shortened(self._filling.unit or "records", 12), SMALL, text_anchor="end"
+        )
         if self._reader_width:
             yield caption(self._sheet.width - MARGIN, 11, "read by", SMALL, text_anchor="end")
         if self._even:
@@ -119,7 +125,7 @@ class KeyBars:
         row, name = KeyRow(bar, self._words, self._axis), bar.partition
         name_style = {"font_weight": 600, "text_anchor": "end"}
         yield label(_LEFT - _COLUMN_GAP, _MIDDLE, "any" if name < 0 else name, 13, **name_style)
-        count = f"{'' if bar.is_exact else '≤'}{bar.records:,}"
+        count = f"{'' if bar.is_exact else '≤'}{amount_text(bar.records)}"
         yield label(self._edge, _MIDDLE, count, TEXT_SIZE, text_anchor="end")
         yield from row.parts
         if bar.reader:
@@ -141,9 +147,10 @@ class KeyBars:
             outline += [(x, index * height), (x, (index + 1) * height)]
         yield polygon([(_LEFT, 0), *outline, (_LEFT, BAR_HEIGHT)], INK, 2 * OTHERS_OPACITY)
         yield caption(_LEFT - _COLUMN_GAP, _MIDDLE, "the rest", TEXT_SIZE, text_anchor="end")
-        yield label(self._edge, _MIDDLE, f"{sum(counts):,}", TEXT_SIZE, text_anchor="end")
-        sizes = f"{counts[-1]:,} to {counts[0]:,}" if counts[0] > counts[-1] else f"{counts[0]:,}"
-        name, each = counted(len(counts), "partition", commas=True), f"{sizes} records each"
+        yield label(self._edge, _MIDDLE, amount_text(sum(counts)), TEXT_SIZE, text_anchor="end")
+        sizes = " to ".join(dict.fromkeys(map(amount_text, (counts[-1], counts[0]))))
+        sizes += "" if self._filling.unit else " records"
+        name, each = counted(len(counts), "partition", commas=True), f"{sizes} each"
         width, x = pixels(each, TEXT_SIZE), max(outline[0][0], axis.even) + 6
         x = x if x + width < axis.right else _LEFT + 6
         yield caption(x, 14, name, TEXT_SIZE)

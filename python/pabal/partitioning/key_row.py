@@ -16,7 +16,7 @@ from pabal.partitioning.key_words import NAME_COLUMNS, KeyWords, others_text
 from pabal.partitioning.sheet import SMALL
 from pabal.partitioning.svg import INK, box, caption, escaped, key_color, label, pixels, polygon
 
-__all__ = ["BAR_HEIGHT", "OTHERS_OPACITY", "TEXT_SIZE", "Axis", "KeyRow"]
+__all__ = ["BAR_HEIGHT", "OTHERS_OPACITY", "TEXT_SIZE", "Axis", "KeyRow", "hatching"]
 
 # Lengths are in pixels.
 BAR_HEIGHT, TEXT_SIZE = 32, 12
@@ -199,12 +199,12 @@ def _shape(x: float, width: float, text: _Label, moving: float) -> str:
     else:
         fill = (text.color, 1) if text.color else (INK, OTHERS_OPACITY)
         shape = box(x, 0, max(1, width - 1), BAR_HEIGHT, *fill, rx=3 if width > 8 else 1)
-    hatching = _hatching(x, (width - 1) * moving) if moving > 0 else ""
-    return f"<g><title>{escaped(f'{text.name}: {text.share}')}</title>{shape}{hatching}</g>"
+    strokes = hatching(x, (width - 1) * moving) if moving > 0 else ""
+    return f"<g><title>{escaped(f'{text.name}: {text.share}')}</title>{shape}{strokes}</g>"
 
 
-def _hatching(x: float, width: float) -> str:
-    """Draws single strokes, since the id of a pattern would clash with other pictures of a page."""
+def hatching(x: float, width: float) -> str:
+    """Draw single strokes, since the id of a pattern would clash with other pictures of a page."""
     strokes = []
     for start in range(_HATCH_STEP // 2 - BAR_HEIGHT, int(width), _HATCH_STEP):
         low, high = max(0, -start), min(BAR_HEIGHT, width - start)

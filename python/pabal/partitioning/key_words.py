@@ -38,6 +38,8 @@ class KeyWords:
             key: key_text(key) if uses[text] > 1 else text for key, text in labels.items()
         }
         self._names: dict[int, dict[str, str]] = {}  # By their width.
+        self.whole = "the load" if filling.unit else "all records"
+        self._of_all = "of the load" if filling.unit else "of the records"
 
     def name(self, part: KeyPart, columns: int = NAME_COLUMNS) -> str:
         """Return a key's label. It is wider than asked if only a number would tell it apart."""
@@ -79,14 +81,14 @@ class KeyWords:
             return "There are no records", ""
         if 2 * filling.scattered_count > self._total:
             share = share_text(filling.scattered_count / self._total)
-            return f"For {share} of the records, no key chooses the partition", self._other_hot(())
+            return f"For {share} {self._of_all}, no key chooses the partition", self._other_hot(())
         if bar is None or bar.records < max(filling.counts):
             if filling.skew <= HOT:
                 return self._evenness(), ""
             fullest = filling.counts.index(max(filling.counts))
             return f"Partition {fullest} is the fullest, but is not drawn", ""
         if len(filling.counts) == 1:
-            return "One partition has all records", self._largest()
+            return f"One partition has {self.whole}", self._largest()
         has_hot_key = bool(bar.keys) and bar.keys[0].records > 1.1 * self._even_share
         if (filling.skew > _EVEN or has_hot_key) and (cause := self._cause(bar)):
             return cause
@@ -94,11 +96,12 @@ class KeyWords:
             share = share_text(bar.records / self._total)
             is_mixed = bar.is_read and all(2 * part.records < bar.records for part in bar.keys)
             reason = ", but no single key fills it" if is_mixed else ""
-            return f"Partition {bar.partition} has {share} of the records{reason}", self._largest()
+            return f"Partition {bar.partition} has {share} {self._of_all}{reason}", self._largest()
         return self._evenness(), self._largest()
 
     def _evenness(self) -> str:
-        return f"The records are spread {'fairly ' * (self._filling.skew > _EVEN)}evenly"
+        subject = "The load is" if self._filling.unit else "The records are"
+        return f"{subject} spread {'fairly ' * (self._filling.skew > _EVEN)}evenly"
 
     @property
     def _even_share(self) -> float:
@@ -127,7 +130,7 @@ class KeyWords:
             figures = f"Its records there are {share} of all, and it lies in other partitions too."
         else:
             figures = (
-                f"It has {share} of all records. {other or 'More partitions cannot divide a key.'}"
+                f"It has {share} of {self.whole}. {other or 'More partitions cannot divide a key.'}"
             )
         return f"The {'hot ' * self._is_hot(part)}key {self.name(part)} fills {where}", figures
 

@@ -41,6 +41,8 @@ def encoded_keys(
     kinds = set(map(type, keys))
     if key_serializer is not None or kinds <= {str, bytes, type(None)}:
         return keys
+    if kinds == {int}:  # The same bytes, several times as fast.
+        return [b"%d" % key for key in keys]
     return [key if _is_array(key) else key_bytes(key) for key in keys]
 
 

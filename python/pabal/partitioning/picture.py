@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import chain
 
 from pabal._base.plurals import counted
@@ -49,6 +49,8 @@ class Picture(Drawn):
         The partitions without a working leader, whose records are not counted.
     cut_off : tuple of int
         The brokers that `pabal.Cluster.partition` has cut off from all others.
+    racks : dict of int to str
+        The rack of each broker that has one, if replicas are drawn.
     """
 
     title: str
@@ -59,6 +61,7 @@ class Picture(Drawn):
     notes: tuple[str, ...] = ()
     offline: tuple[int, ...] = ()
     cut_off: tuple[int, ...] = ()
+    racks: dict[int, str] = field(default_factory=dict)
 
     @property
     def counts(self) -> tuple[int, ...]:
@@ -87,7 +90,7 @@ class Picture(Drawn):
                 instead = "" if is_counted else _OFFSETS
                 notes = [instead if note == UPPER_BOUND else note for note in notes]
         if by_broker(drawn):
-            add_replicas(sheet, logs, drawn, self.cut_off, has_group=has_group)
+            add_replicas(sheet, logs, drawn, self.cut_off, self.racks, has_group=has_group)
         elif sizes or self._fillings[0].is_chosen:
             add_lanes(sheet, logs, sizes, drawn, has_group=has_group)
             legend += sizes.legend() if sizes else ()
@@ -123,13 +126,15 @@ class Picture(Drawn):
         return text_table(columns + self._reader_columns(), rows)
 
     def _replica_table(self, lanes: list[Lane]) -> str:
-        columns = ["broker", "partition", "replica", "log", "high watermark", "offset:key"]
+        columns = ["broker", *["rack"] * bool(self.racks), "partition", "replica", "log"]
+        columns += ["high watermark", "offset:key"]
         rows = []
         for lane, replica in chain(*by_broker(lanes).values()):
             watermark = "" if replica.high_watermark is None else f"{replica.high_watermark:,}"
             held = (replica.end or 0) - (replica.start or 0)
             keys = _newest_keys(_marked(replica.keys, replica.marks), held)
-            rows.append([str(replica.broker), str(lane.partition), replica.role])
+            rack = [self.racks.get(replica.broker, "-")] * bool(self.racks)
+            rows.append([str(replica.broker), *rack, str(lane.partition), replica.role])
             rows[-1] += [lane.state_text(replica), watermark, keys]
             rows[-1] += [cell if replica.is_leader else "" for cell in self._reader_cells(lane)]
         return text_table(columns + self._reader_columns(), rows)

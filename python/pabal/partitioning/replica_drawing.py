@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pabal.display import WARNING_COLOR
 from pabal.partitioning.drawing import LANE_HEIGHT, Logs, lane_title, reader_of
@@ -18,7 +18,13 @@ _STATE_LETTER_WIDTH = 6.4
 
 
 def add_replicas(
-    sheet: Sheet, logs: Logs, lanes: Sequence[Lane], cut_off: Collection[int], *, has_group: bool
+    sheet: Sheet,
+    logs: Logs,
+    lanes: Sequence[Lane],
+    cut_off: Collection[int],
+    racks: Mapping[int, str],
+    *,
+    has_group: bool,
 ) -> None:
     """Add a frame for each broker that has a replica of these lanes."""
     for broker, hosted in by_broker(lanes).items():
@@ -33,18 +39,19 @@ def add_replicas(
         answers = any(replica.end is not None for _, replica in hosted)
         trouble = "does not answer" if not answers else "is cut off" if broker in cut_off else ""
         height = _HEADING_HEIGHT + sum(height for height, _ in rows)
-        sheet.add(_HEADING_HEIGHT, *_frame(broker, trouble, sheet.width, height))
+        name = f"broker {broker}" + (f" in rack {racks[broker]}" if broker in racks else "")
+        sheet.add(_HEADING_HEIGHT, *_frame(name, trouble, sheet.width, height))
         for height, parts in rows:
             sheet.add(height, *parts)
         sheet.add(_BROKER_GAP)
 
 
-def _frame(broker: int, trouble: str, width: float, height: float) -> Iterator[str]:
+def _frame(name: str, trouble: str, width: float, height: float) -> Iterator[str]:
     if trouble:
         yield box(4, 0, width - 8, height, INK, 0, rx=9, stroke=WARNING_COLOR, stroke_dasharray=5)
     else:
         yield box(4, 0, width - 8, height, INK, 0, rx=9, stroke=INK, stroke_opacity=0.3)
-    yield label(MARGIN, 20, f"broker {broker} {trouble}".strip(), 13, font_weight=700)
+    yield label(MARGIN, 20, f"{name} {trouble}".strip(), 13, font_weight=700)
 
 
 def _role(lane: Lane, replica: Replica) -> Iterator[str]:

@@ -10,7 +10,7 @@ __all__ = ["HOT", "is_hot_key", "skew_of"]
 HOT = 1.5
 
 
-def is_hot_key(records: int, total: int, partitions: int) -> bool:
+def is_hot_key(records: float, total: float, partitions: int) -> bool:
     """Return whether a key has more than a partition's even share, kept between 1% and 25%.
 
     Without these bounds, no key would be hot in one partition, and every key in very many.
@@ -18,7 +18,7 @@ def is_hot_key(records: int, total: int, partitions: int) -> bool:
     return records > 1 and records * min(max(partitions, 4), 100) > total
 
 
-def skew_of(counts: Sequence[int], scattered: int = 0) -> float:
+def skew_of(counts: Sequence[float], scattered: int = 0) -> float:
     """Divide the largest count by the mean. ``scattered`` further records are spread evenly."""
     records = sum(counts) + scattered
     return (max(counts) * len(counts) + scattered) / records if records else 1.0

@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import colorsys
 import html
-import os
 import zlib
 from collections.abc import Iterable, Sequence
-from pathlib import Path
 
 from pabal.display import printable, text_width
 from pabal.partitioning.key_counts import key_text
@@ -68,15 +66,6 @@ def document(width: float, height: float, title: str, parts: Iterable[str]) -> s
 def in_page(markup: str) -> str:
     """Return HTML for a notebook. The classes keep a dollar sign from starting a formula."""
     return f'<div class="tex2jax_ignore mathjax_ignore">{markup}</div>'
-
-
-def saved(svg: str, path: str | os.PathLike[str]) -> Path:
-    """Write a drawing to a file, and return its path."""
-    file = Path(path)
-    if file.suffix.lower() != ".svg":
-        raise ValueError(f"cannot save {file}: a picture is SVG, so use a name ending in .svg")
-    file.write_text(svg, encoding="utf-8")
-    return file
 
 
 def line(points: Iterable[tuple[float, float]], color: str, **style: object) -> str:

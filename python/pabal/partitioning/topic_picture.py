@@ -117,7 +117,8 @@ def _of_replicas(
     hosts = {broker for state in topic.partitions for broker in state.replicas}
     if empty := [f"broker {broker}" for broker in brokers.nodes if broker not in hosts]:
         notes.append(f"Without a replica of this topic: {', '.join(empty)}.")
-    picture = Picture(topic.name, tuple(lanes), shown, notes=(*notes, *group_notes))
+    racks = {broker: node.rack for broker, node in brokers.nodes.items() if node.rack}
+    picture = Picture(topic.name, tuple(lanes), shown, notes=(*notes, *group_notes), racks=racks)
     return _with_group(replace(picture, offline=offline, cut_off=tuple(cut_off)), reading)
 
 

@@ -13,7 +13,8 @@ from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings.key_statistics import HASHES, Census, Rule
 from pabal.console.watch import Reading, subject
 from pabal.partitioning.distribution import Spread, is_hot_key
-from pabal.partitioning.growth import Growth, add_partitions
+from pabal.partitioning.growth import Growth, growth_of
+from pabal.partitioning.key_counts import tally
 from pabal.settings import PartitionerName
 
 __all__ = ["what_if"]
@@ -27,8 +28,8 @@ def _growth(reading: Reading, asked: Asked, count: int, partitioner: Partitioner
     sample = reading.need(census, asked).sample
 
     def compute() -> Growth:
-        keys = [one.key for one in sample.records]
-        return add_partitions(keys, asked.partition_count, count, partitioner=partitioner)
+        keys = tally([one.key for one in sample.records], None, "topic")
+        return growth_of(keys, asked.partition_count, count, partitioner)
 
     return reading.renewed(sample.time, compute)
 

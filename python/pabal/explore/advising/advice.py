@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import textwrap
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import TopicName, flag, topic_name
@@ -15,9 +17,11 @@ from pabal.display import html_table, text_table
 from pabal.explore.advising.results import Chart, HotKey, Option, Replay, key_name, wait_text
 from pabal.explore.controls import Controls
 from pabal.partitioning.key_drawing import draw_keys
+from pabal.partitioning.key_sources import Key
+from pabal.partitioning.reports import saved_as
 from pabal.partitioning.svg import escaped, in_page
 from pabal.serializers import Format, Serializer
-from pabal.settings import PartitionerName
+from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
     from pabal.explore.advising.inquiry import Inquiry
@@ -33,6 +37,7 @@ def advise(
     data: object,
     keys: str | Iterable[str | Sequence[str]] | None = None,
     *,
+    key: Key = None,
     time: str | Sequence[str] | None = None,
     rate: float | None = None,
     work: Duration = "10ms",
@@ -44,7 +49,7 @@ def advise(
     new_keys: bool = False,
     order: str | Sequence[str] | None = None,
     partitions: int | Iterable[int] | None = None,
-    partitioner: PartitionerName | None = None,
+    partitioner: PartitionerName | Partitioner | None = None,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "events",
     **options: Any,
@@ -54,10 +59,13 @@ def advise(
     Parameters
     ----------
     data : frame, path, iterable of dict or Topic
-        What `pabal.Topic.write` takes. Of a large topic, the newest records are read.
+        What `pabal.Topic.write` takes, or keys as for `spread`, which become the column ``key``.
+        Of a large topic, the newest records are read.
     keys : list, optional
         The columns to compare; a list among them is one key of several columns. By default, the
         plausible columns. The present key of a topic is always tried.
+    key : str or list of str, optional
+        Instead of ``keys``: the one key to try.
     time : str or list of str, optional
         The column that tells when each record arrives, or those of a date and a time of day. By
         default, the only column of times, or the timestamps of a topic.
@@ -81,8 +89,9 @@ def advise(
         Records that are equal in these columns must stay in order. They are also tried as a key.
     partitions : int or iterable of int, optional
         The numbers to try; by default twenty from 1 to 240, and up to 960 for heavy traffic.
-    partitioner : str, optional
+    partitioner : str or callable, optional
         The producers' client or partitioner; by default that of the topic, or else ``"java"``.
+        A callable is called for each record with each number of partitions that it can handle.
     key_serializer : str or callable, optional
         The producers', if they encode keys differently from `pabal.Topic.write`.
     topic : str
@@ -107,9 +116,15 @@ def advise(
     """
     from pabal.explore.advising import arrivals, hashing, inquiry, key_columns, wording
 
-    if callable(partitioner):
-        raise TypeError("advise() takes the name of a partitioner; try a function with spread()")
-    key_partitioner(partitioner or "java")
+    function = partitioner if callable(partitioner) else None
+    name = None if callable(partitioner) else partitioner
+    key_partitioner(name or "java")
+    if function and new_keys:
+        raise ValueError("a function cannot be called with keys that do not exist: drop new_keys")
+    if key is not None:
+        if keys is not None:
+            raise TypeError("give either key, or keys to compare several")
+        keys = [key]
     goal = inquiry.goal_of(work, max_wait, growth, flag(new_keys, "new_keys"))._replace(
         on_time=inquiry.bounded(on_time, "on_time, a share of the records,", 0.5, 1),
         headroom=inquiry.bounded(headroom, "headroom, a share of the capacity,", 0, 0.9),
@@ -117,12 +132,13 @@ def advise(
     )
     counts = inquiry.counts_of(partitions)
     rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
-    rows = inquiry.data_of(data, options, keys)
+    rows, is_encoded = inquiry.data_of(data, options, keys, key_serializer, topic_name(topic))
+    if is_encoded:
+        keys, key_serializer = ["key"], None
     time = None if time is None else key_columns.columns_of(time, rows, "the time")
-    partitioner = partitioner or (rows.live.partitioner if rows.live else "java")
-    writer = hashing.Writer(
-        rows, arrivals.arrivals_of(rows, time, rate), topic_name(topic), partitioner, key_serializer
-    )
+    name = name or (rows.live.partitioner if rows.live else "java")
+    arriving = arrivals.arrivals_of(rows, time, rate)
+    writer = hashing.Writer(rows, arriving, topic_name(topic), name, key_serializer, function)
     found = inquiry.inquire(writer, goal, keys, order, counts)
     return Advice(found, wording.report_of(found), wording.code_of(found))
 
@@ -261,7 +277,21 @@ class Advice:
         if grown and found.model.goal.key_growth > 1:
             raise ValueError("a replay has only today's keys: leave out grown, or new_keys")
         candidate, count = found.chosen(key, partitions)
-        return replay_of(found.writer, model, candidate.keyed, count, length)
+        return replay_of(found.writer, model, candidate.keyed_in(count), count, length)
+
+    def save(self, path: str | os.PathLike[str], *more: object) -> Path:
+        """Write the report with its drawings to an HTML file, as `Spread.save` does.
+
+        Examples
+        --------
+        >>> advice = advise([{"id": n} for n in range(500)], rate=100)
+        >>> advice.save(cluster.data_dir / "advice.html").name
+        'advice.html'
+        """
+        return saved_as(path, self, *more)
+
+    def _report_html(self) -> str:
+        return self._repr_html_() + self.plot().svg
 
     def __repr__(self) -> str:
         recommendation, code, hot_key, table, assumptions = self._report

@@ -10,9 +10,9 @@ from typing import Any
 
 from pabal._base.plurals import counted
 from pabal._base.positions import parse_time
-from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.model import SECOND, np
 from pabal.explore.advising.results import Columns, key_name, wait_text
+from pabal.partitioning.dataset import Dataset, decoded, is_text
 from pabal.rows.arrow_types import pa, pc
 
 _MISSING = 2**63 - 1  # Sorts last.

@@ -27,7 +27,7 @@ _LOWEST = 0.0001  # A logarithmic axis has no zero.
 
 def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float | None) -> Chart:
     """Return the chart. ``period`` is the seconds around the longest wait; by default all."""
-    model, keyed, chosen = inquiry.model, shown.keyed, shown.option(partitions)
+    model, keyed, chosen = inquiry.model, shown.keyed_in(partitions), shown.option(partitions)
     title = f"{shortened(key_name(chosen.key), 36)} in {counted(partitions, 'partition')}"
     verdict = "meets" if chosen.is_enough else "misses"
     summary = f"{verdict} the goal"

@@ -39,6 +39,17 @@ class Candidate:
         """The hash of each record after the growth."""
         return self.forecast.hashes(self.keyed)
 
+    def keyed_in(self, partitions: int) -> Keyed:
+        """Return today's records, with hashes that give their partitions in such a topic."""
+        return self.forecast.writer.placed(self.keyed, partitions)
+
+    def hashes_in(self, partitions: int) -> Any:
+        """Return such hashes for the records after the growth."""
+        if self.forecast.writer.function is None:
+            return self.hashes
+        hashes, sources = self.keyed_in(partitions).hashes, self.forecast.sources
+        return hashes if sources is None else hashes[sources]
+
     @property
     def options(self) -> list[Option]:
         """The figures of each number."""
@@ -53,6 +64,8 @@ class Candidate:
     @cached_property
     def pick(self) -> Option:
         """The recommended option."""
+        if self.forecast.writer.function and not self._safe_count:
+            return max(map(self.option, self._allowed), key=lambda one: (one.on_time, -one.load))
         return self.option(self._safe_count or self._allowed[-1])
 
     @cached_property
@@ -109,6 +122,8 @@ class Candidate:
         sample = self.hashes[sampled(len(self.hashes))]
         keys, weights = np.unique(sample, return_counts=True)
         counts, lowest = [count for count in self.counts if count >= self.fewest], len(sample)
+        if self.forecast.writer.function:  # It may divide a key.
+            return counts
         for index, count in enumerate(counts):
             loads = np.bincount(keys % count, weights)
             lowest = min(lowest, loads.max())
@@ -124,6 +139,8 @@ class Candidate:
         return next((count for count in counts if self._holds(count, future.padded_work)), None)
 
     def _holds(self, count: int, work: int) -> bool:
+        if self.forecast.writer.function:  # It has no other hashes, and so no luck.
+            return self.forecast.future.judge(self.hashes_in(count), count, work).is_enough
         # A multiple only divides each queue, so it cannot be worse.
         larger = [other for other in self.counts if other > count and other % count]
         trials = min(_MOST_TRIALS, max(_FEWEST_TRIALS, _TRIED_RECORDS // len(self.hashes)))
@@ -133,8 +150,8 @@ class Candidate:
         )
 
     def _simulate(self, partitions: int) -> Option:
-        today, future, keyed = self.forecast.today, self.forecast.future, self.keyed
-        grown = future.judge(self.hashes, partitions, future.goal.grown_work)
+        today, future, keyed = self.forecast.today, self.forecast.future, self.keyed_in(partitions)
+        grown = future.judge(self.hashes_in(partitions), partitions, future.goal.grown_work)
         found = grown.queues if future is today else today.run(keyed.hashes, partitions)
         counts = np.array(found.record_counts)
         scattered = np.bincount(keyed.hashes[keyed.scattered] % partitions, minlength=partitions)

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from pabal import _core
 from pabal._client.partitioners import key_partitioner, partitions_for
 from pabal.explore.advising.arrivals import Arrivals
-from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.model import SECOND, Keyed, Model, np
 from pabal.explore.advising.results import Columns, key_name
 from pabal.explore.batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_BYTES, STICKY_SECONDS
-from pabal.partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from
+from pabal.partitioning.dataset import Dataset, decoded, distinct_rows, is_text
+from pabal.partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from, filling_of
+from pabal.partitioning.key_counts import Sends, Tally
 from pabal.partitioning.lanes import fullest
+from pabal.partitioning.placing import by_row, called, partitioner_name, regrouped
 from pabal.rows.arrow_types import pa, pc
 from pabal.serializers import Format, Serializer
-from pabal.settings import PartitionerName
+from pabal.settings import Partitioner, PartitionerName
 from pabal.tables.chunks import Recipe
 from pabal.tables.frame_keys import key_column
 
 _COUNTED_HASHES = 100_000
+_ORDER_PARTITIONS = 240  # With so many, a function is checked for breaking an order.
 _UNIQUE = 0.9  # With more keys per record, hardly any record has an order to keep.
 
 
@@ -33,6 +38,53 @@ class Writer:
     topic: str
     partitioner: PartitionerName
     key_serializer: Serializer | Format | None
+    # With a function, the hashes of `keyed` only tell keys apart, and `placed` has the partitions.
+    function: Partitioner | None = None
+    _places: dict[tuple[Columns, int], Any] = field(default_factory=dict, init=False)
+
+    @property
+    def name(self) -> str:
+        """The name of the partitioner or of the function."""
+        return partitioner_name(self.function or self.partitioner)
+
+    def placed(self, keyed: Keyed, partitions: int) -> Keyed:
+        """Return records whose hashes give their partitions in a topic of this size."""
+        if self.function is None:
+            return keyed
+        hashes = self.arrivals.ordered(self._chosen(keyed.columns, partitions))
+        return replace(keyed, hashes=hashes, scattered=np.arange(0))
+
+    def possible_counts(self, keys: list[Columns], counts: list[int]) -> list[int]:
+        """Return the numbers of partitions for which the function works, such as those above 4."""
+        possible = []
+        for count in counts[:-1]:
+            with suppress(ArithmeticError, ValueError):
+                for columns in keys:
+                    self._chosen(columns, count)
+                possible.append(count)
+        return [*possible, counts[-1]]  # If it fails for this one too, its error is raised later.
+
+    def _chosen(self, columns: Columns, partitions: int) -> Any:
+        """Returns the function's partition for each row."""
+        assert self.function is not None
+        if (columns, partitions) not in self._places:
+            found = self._tally(columns)
+            chosen = called(found, found.sends(), partitions, self.function)
+            turns = (at % partitions if one is None else one for at, one in enumerate(chosen))
+            self._places[columns, partitions] = np.fromiter(turns, np.uint32, len(chosen))
+        return self._places[columns, partitions]
+
+    def _tally(self, columns: Columns) -> Tally:
+        recipe = self.recipe(columns)
+        chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
+        coded = pa.concat_arrays(chunks).dictionary_encode(null_encoding="encode")
+        keys, rows = coded.dictionary.to_pylist(), coded.indices.to_numpy()
+        sends = Sends(rows.tolist(), self._values)
+        return Tally(keys, keys, np.bincount(rows).tolist(), self.topic, lambda: sends)
+
+    @cached_property
+    def _values(self) -> list[bytes | None]:
+        return list(self.data.values())
 
     @property
     def is_sticky(self) -> bool:
@@ -70,9 +122,9 @@ class Writer:
         needs_encoding = (
             columns[1:] or recipe.key_serializer or not is_text(decoded(sample[0]).type)
         )
-        has_few = needs_encoding and 2 * len(_distinct(sample)[0]) < len(sample)
+        has_few = needs_encoding and 2 * len(distinct_rows(sample)[0]) < len(sample)
         for at, batch in self.data.batches(columns):
-            rows, spread = _distinct(batch) if has_few else (batch, slice(None))
+            rows, spread = distinct_rows(batch) if has_few else (batch, slice(None))
             keys = key_column(rows, recipe)
             hashes[at] = self.hashes(keys.fill_null(b"") if keys.null_count else keys)[spread]
             lengths = pc.binary_length(keys).fill_null(-1).to_numpy()
@@ -82,7 +134,10 @@ class Writer:
         repeats = _repeats(hashes[~is_scattered] if is_scattered.any() else hashes)
         kept, broken = f"per {key_name(columns)}" if repeats else "none", False
         if order:
-            if columns != order or (is_scattered & (kinds > 0)).any():
+            if self.function:
+                places = self._chosen(columns, _ORDER_PARTITIONS)
+                broken = self._breaks(order, places, np.zeros(count, bool))
+            elif columns != order or (is_scattered & (kinds > 0)).any():
                 broken = self._breaks(order, hashes, is_scattered)
             kept = f"breaks {key_name(order)}" if broken else f"per {key_name(order)}"
         ordered = self.arrivals.ordered
@@ -95,6 +150,12 @@ class Writer:
 
     def filling(self, columns: Columns, partitions: int) -> Filling:
         """Return which keys of the rows fill which partition."""
+        if self.function:
+            found, chosen = self._tally(columns), self._chosen(columns, partitions).tolist()
+            rows = by_row(found, partitions, self.function)
+            placed = regrouped(rows, found.sends(), chosen)
+            entries = zip(placed.keys, placed.serialized, placed.counts, strict=True)
+            return filling_of(entries, placed.partitions, placed.totals(placed.counts)[0])
         recipe = self.recipe(columns)
         chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
         keys, records = pa.chunked_array(chunks).value_counts().flatten()
@@ -148,26 +209,6 @@ class Writer:
                 if not ends["mark_min"].equals(ends["mark_max"]):
                     return True
         return False
-
-
-def _distinct(batch: Any) -> tuple[Any, Any]:
-    """Return the different rows, and for each row its index among them."""
-    codes = _codes(batch[0])
-    for column in batch.columns[1:]:
-        codes = _codes(pa.array(_codes(column) * (codes.max() + 1) + codes))
-    rows = np.full(codes.max() + 1, -1)
-    rows[codes] = np.arange(len(batch))
-    return batch.take(rows[rows >= 0]), ((rows >= 0).cumsum() - 1)[codes]
-
-
-def _codes(column: Any) -> Any:
-    """Return numbers below the column's length, which are equal where its values are."""
-    if pa.types.is_signed_integer(column.type) and not column.null_count:
-        numbers = column.to_numpy().astype(np.int64, copy=False)
-        if int(numbers.max()) - (least := int(numbers.min())) < len(numbers):
-            return numbers - least
-    coded = decoded(column).dictionary_encode(null_encoding="encode")
-    return coded.indices.fill_null(0).to_numpy().astype(np.int64)
 
 
 def _repeats(hashes: Any) -> bool:

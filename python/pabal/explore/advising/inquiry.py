@@ -2,26 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
+from io import IOBase
 from numbers import Real
 from typing import Any
 
 from pabal._base.arguments import items, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.key_bytes import key_bytes
 from pabal._base.plurals import counted
 from pabal.cluster.topic import Topic, scan_of
 from pabal.display import progress_line
 from pabal.explore.advising.choice import Candidate
-from pabal.explore.advising.dataset import Dataset, dataset_of, decoded, is_text
 from pabal.explore.advising.forecast import forecast_of
 from pabal.explore.advising.hashing import Writer
 from pabal.explore.advising.key_columns import columns_of, plausible, spelling_notes
 from pabal.explore.advising.model import APART, SECOND, Goal, Keyed, Model, np
 from pabal.explore.advising.results import Columns, HotKey, key_name, wait_text
-from pabal.explore.advising.topic_sample import sample_of
+from pabal.partitioning.count_tables import counts_in
+from pabal.partitioning.dataset import Dataset, dataset_of, decoded, is_text
+from pabal.partitioning.key_counts import Tally
+from pabal.partitioning.key_sources import tally_of
+from pabal.partitioning.topic_sample import sample_of
 from pabal.rows.arrow_types import pa
+from pabal.serializers import Format, Serializer
+from pabal.tables.writing import is_frame
 
 # Numbers with many divisors, so that groups of several sizes can share them evenly.
 _COUNTS = (1, 2, 3, 4, 6, 8, 10, 12, 16, 20, 24, 30, 36, 48, 60, 72, 96, 120, 180, 240)
@@ -74,10 +81,7 @@ class Inquiry:
                 f"{_FEWEST_RECORDS}"
             )
         if best.keyed.breaks_order:
-            return (
-                f"the partitioner {self.writer.partitioner} scatters records that must stay in "
-                "order"
-            )
+            return f"the partitioner {self.writer.name} scatters records that must stay in order"
         if self.weakness_of_times:
             return self.weakness_of_times
         if (live := self.writer.data.live) and live.misplacement and best.pick.key == live.key:
@@ -110,7 +114,7 @@ class Inquiry:
     def hot_key(self) -> HotKey | None:
         """The hottest key of the best candidate if it is hot, and the effect of splitting it."""
         best = self.candidates[0]
-        if not len(own := best.hot_records()):
+        if self.writer.function or not len(own := best.hot_records()):
             return None
         keyed, share = best.keyed, len(own) / len(self.model.times)
         key = self.writer.key_at(keyed.columns, own[0])
@@ -160,8 +164,11 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
         raise ValueError(" ".join(["there is no key to try: name columns as keys=.", *notes]))
     forecast = forecast_of(writer, model)
     is_large = model.span and 4 * forecast.future.consumers > _COUNTS[-1]
+    named_counts = counts
     counts = counts or [*_COUNTS, *(_LARGE_COUNTS if is_large else ())]
     counts = sorted({*counts, live.partitions}) if live else counts
+    if writer.function:
+        counts = sorted({*writer.possible_counts(listed, counts), *named_counts})
     is_open, ranks, keyless = keys is None and order is None, {}, None
     with progress_line() as show:
         for done, columns in enumerate(listed):
@@ -174,15 +181,27 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
             may_be_measured = is_unasked and not is_text(decoded(data.sample[columns[0]]).type)
             wishes = keyed.breaks_order, not stays, is_unasked
             ranks[candidate] = wishes, candidate.flaws, may_be_measured, candidate.cost
-    if is_open:
+    if is_open and not writer.function:
         hashes = np.random.RandomState(0).randint(2**32, size=len(model.times), dtype=np.uint32)
         keyless = Candidate(forecast, Keyed((), hashes, np.arange(0), repeats=False), counts)
     ranked = sorted(ranks, key=ranks.__getitem__)
     return Inquiry(writer, model, ordered, ranked, notes + spelling_notes(data, listed), keyless)
 
 
-def data_of(given: object, options: Any, keys: object = None) -> Dataset:
-    """Return the rows of a topic, a frame or a file."""
+def data_of(
+    given: object,
+    options: Any,
+    keys: object,
+    key_serializer: Serializer | Format | None,
+    topic: str,
+) -> tuple[Dataset, bool]:
+    """Return the rows, and whether they have only the bytes of keys, as the column ``key``."""
+    if isinstance(given, Iterator) and not isinstance(given, IOBase) and not is_frame(given):
+        given = list(given)
+    named = _names_in(keys)
+    if _is_counted(given, named) or (keys is None and _has_only_keys(given)):
+        found = tally_of(given, named or None, None, key_serializer, topic)
+        return _of_keys(found), True
     if isinstance(given, Topic):
         for name in options.keys() - set(_TOPIC_OPTIONS):
             raise TypeError(
@@ -193,7 +212,28 @@ def data_of(given: object, options: Any, keys: object = None) -> Dataset:
         data = dataset_of(given, options, _names_in(keys))
     if not len(data):
         raise ValueError(" ".join(["the data has no rows to advise on.", *data.notes]))
-    return data
+    return data, False
+
+
+def _is_counted(given: object, named: list[str]) -> bool:
+    """Without a named key, the rows of a frame are records, whatever their columns are."""
+    return bool(named or not is_frame(given)) and counts_in(given, named) is not None
+
+
+def _has_only_keys(given: Any) -> bool:
+    if isinstance(given, list | tuple | range):
+        return bool(given) and all(isinstance(one, str | bytes | Real | None) for one in given)
+    is_column = hasattr(given, "dtype") or isinstance(given, pa.Array | pa.ChunkedArray)
+    return is_column and not getattr(getattr(given, "dtype", None), "names", None)
+
+
+def _of_keys(found: Tally) -> Dataset:
+    """Returns a row for each record, or for each of a sample if the counts are very large."""
+    if not found.keys:
+        raise ValueError("the data has no keys to advise on")
+    keys = pa.array(list(map(key_bytes, found.serialized)), pa.large_binary())
+    notes = ["The data has only keys, so the size of a record is that of its key."]
+    return Dataset(pa.table({"key": keys.take(pa.array(found.sends().rows))}), notes)
 
 
 def _names_in(keys: object) -> list[str]:

@@ -7,8 +7,8 @@ from itertools import chain, zip_longest
 from typing import Any
 
 from pabal.explore.advising.arrivals import has_times
-from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.results import Columns
+from pabal.partitioning.dataset import Dataset, decoded, is_text
 from pabal.rows.arrow_types import pa, pc
 
 _MOST_TRIED = 8

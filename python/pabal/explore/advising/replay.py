@@ -42,7 +42,7 @@ def replay_of(
         run.run(
             cluster,
             partitions,
-            {"partitioner": writer.partitioner, "batch_size": STICKY_BYTES},
+            {"partitioner": writer.function or writer.partitioner, "batch_size": STICKY_BYTES},
         )
 
     keyless = np.flatnonzero(np.isin(played, keyed.scattered))
@@ -87,9 +87,11 @@ def _real_counts(
     cluster: Cluster, writer: Writer, keyed: Keyed, partitions: int, records: Any
 ) -> tuple[int, ...]:
     topic = cluster.create_topic(writer.topic, partitions=partitions)
-    rows = writer.data.take(writer.arrivals.rows_of(records), keyed.columns)
+    columns = None if writer.function else keyed.columns  # A function may look at the value.
+    rows = writer.data.take(writer.arrivals.rows_of(records), columns)
     serializer = writer.recipe(keyed.columns).key_serializer
-    topic.write(rows, key=keyed.columns, key_serializer=serializer, partitioner=writer.partitioner)
+    partitioner = writer.function or writer.partitioner
+    topic.write(rows, key=keyed.columns, key_serializer=serializer, partitioner=partitioner)
     counts = tuple(end for _, end in topic.offsets())
     topic.delete()
     return counts

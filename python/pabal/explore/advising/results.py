@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pabal.display import duration_text, html_table, text_table
-from pabal.partitioning.svg import escaped, in_page, saved
+from pabal.partitioning.reports import saved_as
+from pabal.partitioning.svg import escaped, in_page
 
 __all__ = ["Chart", "HotKey", "Measures", "Option", "Replay"]
 
@@ -100,8 +101,8 @@ class Chart:
     svg: str
 
     def save(self, path: str | os.PathLike[str]) -> Path:
-        """Write the drawing to an SVG file, and return its path."""
-        return saved(self.svg, path)
+        """Write the drawing to an SVG or HTML file, and return its path."""
+        return saved_as(path, self, svg=self.svg)
 
     def __repr__(self) -> str:
         return f"<pabal.explore.Chart of {self.title}>"

@@ -127,7 +127,9 @@ def _outcome(goal: Goal, best: Candidate) -> str:
             return f"{figures} That MISSES the goal, which takes {lavish:,} mostly idle consumers."
         if pick.load > 1 - goal.headroom:
             return f"{figures} That MISSES the goal of {percent(goal.headroom)} headroom."
-        waits = best.forecast.future.waits(best.hashes, pick.partitions, goal.grown_work)
+        waits = best.forecast.future.waits(
+            best.hashes_in(pick.partitions), pick.partitions, goal.grown_work
+        )
         needed = _time(np.quantile(waits, goal.on_time, method="higher"))
         return f"{figures} That MISSES the goal: {100 * goal.on_time:g}% take up to {needed}."
     if not best.is_robust:
@@ -247,7 +249,7 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
         flow = counted(flow_bytes, "byte") if flow_bytes < 1024 else size_text(flow_bytes)
         yield f"Today's traffic is {flow} a second{' as plain JSON' * (not writer.data.live)}."
     keys = "by key_serializer" if writer.key_serializer else "as text (key_serializer=)"
-    yield f"Producers hash like {writer.partitioner} (partitioner=), and encode columns {keys}."
+    yield f"Producers hash like {writer.name} (partitioner=), and encode columns {keys}."
     if any(len(candidate.keyed.scattered) for candidate in inquiry.candidates):
         yield "Records without a key come from one producer, which chooses their partitions."
     if inquiry.keyless:

@@ -7,22 +7,25 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 from functools import cached_property
 from io import IOBase
+from itertools import repeat
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pabal._base.guesses import did_you_mean, hint
-from pabal.explore.advising.model import np
+from pabal._base.libraries import library
 from pabal.rows.arrow_types import column_type, pa, pc
 from pabal.rows.frames import library_of
 from pabal.settings import PartitionerName
 from pabal.tables.chunks import Recipe
 from pabal.tables.core_columns import write_json
 from pabal.tables.frame_reading import FrameReader
-from pabal.tables.frame_writing import batches_of
+from pabal.tables.frame_writing import batches_of, chunks_of_frame
 from pabal.tables.held_rows import HeldChunks
 from pabal.tables.options import FileOptions
 from pabal.tables.pandas_frames import from_pandas
 from pabal.tables.writing import chunks_of, is_frame, is_parquet
+
+np = library("numpy", "numpy pyarrow")
 
 _SAMPLE_ROWS = 5000
 _BATCH_ROWS = 100_000
@@ -37,6 +40,7 @@ class Live(NamedTuple):
     key: str  # The column with the bytes of the present keys.
     timestamp: str
     sizes: Any
+    homes: Any  # The partition of each record.
     is_sampled: bool
     misplacement: str  # Why the present keys do not lie where the partitioner puts them, if so.
 
@@ -88,6 +92,16 @@ class Dataset:
             for at, batch in self.batches(columns or self.frame.column_names)
         ]
         return pa.Table.from_batches(parts).take(np.argsort(order))
+
+    def values(self) -> Iterator[bytes | None]:
+        """Yield the value that `pabal.Topic.write` would make of each row."""
+        added = (self.live.key, self.live.timestamp) if self.live else ()
+        names = [name for name in self.sample.column_names if name not in added]
+        if not names:
+            yield from repeat(None, len(self))
+        for _, batch in self.batches(names) if names else ():
+            for chunk in chunks_of_frame(pa.Table.from_batches([batch]), Recipe("the rows")):
+                yield from chunk.values
 
     def sizes(self) -> Any:
         """Return the bytes of each value. Texts and lists are measured, and the rest is sampled."""
@@ -141,6 +155,26 @@ def is_text(kind: Any) -> bool:
 def decoded(column: Any) -> Any:
     """Return the values of a column of categories, and any other column as it is."""
     return column.cast(column.type.value_type) if pa.types.is_dictionary(column.type) else column
+
+
+def distinct_rows(batch: Any) -> tuple[Any, Any]:
+    """Return the different rows, and for each row its index among them."""
+    codes = _codes(batch[0])
+    for column in batch.columns[1:]:
+        codes = _codes(pa.array(_codes(column) * (codes.max() + 1) + codes))
+    rows = np.full(codes.max() + 1, -1)
+    rows[codes] = np.arange(len(batch))
+    return batch.take(rows[rows >= 0]), ((rows >= 0).cumsum() - 1)[codes]
+
+
+def _codes(column: Any) -> Any:
+    """Return numbers below the column's length, which are equal where its values are."""
+    if pa.types.is_signed_integer(column.type) and not column.null_count:
+        numbers = column.to_numpy().astype(np.int64, copy=False)
+        if int(numbers.max()) - (least := int(numbers.min())) < len(numbers):
+            return numbers - least
+    coded = decoded(column).dictionary_encode(null_encoding="encode")
+    return coded.indices.fill_null(0).to_numpy().astype(np.int64)
 
 
 def _of_pandas(frame: Any) -> Dataset:

@@ -7,8 +7,7 @@ from typing import Any
 
 from pabal._client.placement import explain
 from pabal.display import percent
-from pabal.explore.advising.dataset import Dataset, Live
-from pabal.explore.advising.model import np
+from pabal.partitioning.dataset import Dataset, Live, np
 from pabal.partitioning.sampling import newest_share, offset_count
 from pabal.rows.arrow_types import pa, pc
 from pabal.serializers import SerializationError
@@ -69,6 +68,7 @@ def sample_of(whole: Scan, partitions: int) -> Dataset:
         key,
         time,
         sizes,
+        records["partition"].to_numpy(),
         scan.ranges != whole.ranges,
         misplacement,
     )
