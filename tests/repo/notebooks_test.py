@@ -27,6 +27,7 @@ REPEATABLE = {
     "02-partitioning",
     "10-choosing-a-key",
     "11-clients-that-disagree",
+    "14-a-study-of-partitioning",
 }
 # The first lessons, and the notebooks that go deeper into them.
 COURSE = [name for name in NOTEBOOKS if not "06" <= name < "10"]
@@ -41,6 +42,7 @@ LONG = {
     "11-clients-that-disagree",
     "12-rebalances-and-lag",
     "13-crashes-and-bad-disks",
+    "14-a-study-of-partitioning",
 }
 # By default, Matplotlib also draws a figure to crop it, and to update a window.
 DRAW_ONCE = """
