@@ -163,7 +163,7 @@ def test_the_traffic_and_disk_of_brokers(seed, brokers, racks):
 
         lost = real.replicas[0][0]
         cluster.broker(lost).stop()
-        expected = [own[0] for own in real.without(broker=lost).replicas]
+        expected = [own[0] for own in real.without(broker=cluster.broker(lost)).replicas]
         cluster.wait_until(lambda: [topic.partition(at).leader for at in range(count)] == expected)
 
 

@@ -25,6 +25,7 @@ NAMES = {
 TYPES = {"topic": "TopicName", "group": "GroupName", "broker": "BrokerId"}
 OTHER_MEANINGS = (
     r"(Cluster|\w*ClusterFactory.__call__) brokers|Applications.crash only",  # Counts.
+    r"[Ss]pread (brokers|replicas)",  # Counts, and the figures of a plan.
     r"Topic.plot replicas|Lane.state_text replica",  # A switch, and a part of the picture.
     r"(Worker|Connectors) group",  # Of workers.
     r"Streams.apply inputs|examine topic",  # Rows.
@@ -33,6 +34,7 @@ OTHER_MEANINGS = (
 ONLY_DECLARED = (
     r"(AsyncioClients|Applications?)\..*",  # They need an event loop or an application.
     r"\w+.(scan_polars|tail) group|TrialGroup group.*",  # They refuse a name, too.
+    r"Spread.without broker",  # It needs a plan.
     r"Admin.\w+ replicas|Flow.to topics",  # See the test of nested objects.
 )
 

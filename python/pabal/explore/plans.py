@@ -10,6 +10,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
+from pabal.cluster.racks import rack_names
 from pabal.cluster.topic import Topic, admin_of
 from pabal.explore.live_topics import readable
 from pabal.partitioning.capacity import RECORD_OVERHEAD, Layout, planned_layout, positive
@@ -23,6 +24,8 @@ from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["add_partitions", "spread"]
+
+_MOST_BROKERS = 1000
 
 
 @checking_keywords
@@ -111,7 +114,9 @@ def spread(
         traffic = found.loads if rate is None else _bytes(placed, record_size)
         shares = [one / (sum(traffic) or 1) for one in traffic]
         if brokers is not None:
-            layout = planned_layout(shares, brokers, racks, replicas)
+            count = whole(brokers, "brokers", 1, _MOST_BROKERS)
+            names = [""] * count if racks is None else rack_names(racks, count)
+            layout = planned_layout(shares, names, replicas)
         elif isinstance(keys, Topic):
             layout = _real_layout(keys, shares)
     if layout and rate is not None:

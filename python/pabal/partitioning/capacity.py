@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from itertools import cycle
 from numbers import Real
 from typing import NamedTuple
 
 from pabal import _core
-from pabal._base.arguments import items, text, whole
+from pabal._base.arguments import whole
 
 __all__ = ["RECORD_OVERHEAD", "BrokerLoad", "Layout", "planned_layout", "positive"]
 
 RECORD_OVERHEAD = 10  # The bytes of a record in a full batch, beside its key and its value.
-_MOST_BROKERS = 1000
 _TRIED_STARTS = 32
 
 
@@ -100,25 +99,19 @@ class Layout(NamedTuple):
         return self._replace(lost=self.lost | frozenset(brokers))
 
 
-def planned_layout(
-    shares: Sequence[float], brokers: int, racks: Iterable[str] | None, replicas: int | None
-) -> Layout:
-    """Return the layout of a new topic. The brokers take the racks in turn, as in a `Cluster`.
+def planned_layout(shares: Sequence[float], racks: Sequence[str], replicas: int | None) -> Layout:
+    """Return the layout of a new topic. ``racks`` has the rack of each broker, which may be empty.
 
     The controller starts at a random rack. That matters only if the racks differ in size, and the
     result is then the one with the busiest leader.
     """
-    count = whole(brokers, "brokers", 1, _MOST_BROKERS)
-    names = [] if racks is None else [text(one, "a rack") for one in items(racks, "racks")]
-    if len(set(names)) > count:
-        raise ValueError(f"{len(set(names))} racks need as many brokers, not {count}")
+    count = len(racks)
     factor = min(count, 3) if replicas is None else whole(replicas, "replicas", 1)
     if factor > count:
         raise ValueError(f"{factor} replicas need as many brokers, not {count}")
-    own = dict(zip(range(count), cycle(names or [""]), strict=False))
-    starts = range(_TRIED_STARTS if names and count % len(names) else 1)
-    tried = (_core.plan_replicas([*own.values()], len(shares), factor, seed) for seed in starts)
-    named = {broker: rack or None for broker, rack in own.items()}
+    starts = range(_TRIED_STARTS if len(set(Counter(racks).values())) > 1 else 1)
+    tried = (_core.plan_replicas(list(racks), len(shares), factor, seed) for seed in starts)
+    named = {broker: rack or None for broker, rack in enumerate(racks)}
     layouts = (Layout(named, tuple(map(tuple, placed)), shares) for placed in tried)
     return max(layouts, key=lambda layout: max(one.share for one in layout.brokers))
 

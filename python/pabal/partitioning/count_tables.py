@@ -70,7 +70,7 @@ def _has_counts(series: Any) -> bool:
     if not all(index.names) and (index.dtype.kind in "iu" or series.name is not None):
         return False
     if series.name is None:
-        return series.dtype.kind != "f" or index.dtype.kind != "M"
+        return bool(series.dtype.kind != "f" or index.dtype.kind != "M")
     if index.dtype.kind == "M":
         return False  # A column of a time series.
     raise ValueError(
@@ -109,7 +109,7 @@ def _of_frame(frame: Any, key: Sequence[str]) -> tuple[list[Any], list[Any]] | N
 
 def _is_unique(frame: Any, names: list[str]) -> bool:
     """Returns whether no two rows are equal in these columns."""
-    seen = set()
+    seen = set[str]()
     for start in range(0, len(frame), 10_000):  # Most frames repeat a row early.
         columns = (key_items(frame[start : start + 10_000][name], None) for name in names)
         seen.update(map(repr, zip(*columns, strict=True)))

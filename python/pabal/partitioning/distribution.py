@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pabal._base.arguments import items
+from pabal._base.arguments import BrokerId, broker_ids
 from pabal._base.guesses import guiding
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
@@ -151,7 +151,7 @@ class Spread(_Planned):
         return layout.surviving if (layout := plan_of(self).layout) else ()
 
     def without(
-        self, *, broker: int | Iterable[int] | None = None, rack: str | None = None
+        self, *, broker: BrokerId | Iterable[BrokerId] | None = None, rack: str | None = None
     ) -> Spread:
         """Return the same topic after the loss of brokers or of a rack.
 
@@ -167,8 +167,8 @@ class Spread(_Planned):
             raise ValueError("this spread has no brokers: pass brokers= to spread()")
         if broker is None and rack is None:
             raise TypeError("without() needs a broker= or a rack=")
-        given = () if broker is None else [broker] if isinstance(broker, int) else broker
-        lost = items(given, "broker")
+        given = () if broker is None else broker if isinstance(broker, Iterable) else [broker]
+        lost = broker_ids(given)
         if unknown := [one for one in lost if one not in layout.racks]:
             raise ValueError(f"there is no broker {unknown[0]!r}, only {listed(layout.racks)}")
         if rack is not None and not layout.in_rack(rack):
@@ -202,7 +202,8 @@ class Spread(_Planned):
             keys = counted(self.keys[partition], "key", commas=True)
             weight = f", weight {amount_text(self.weights[partition])}" if self.weights else ""
             lines.append(f"{partition:>4} {bar:<{_BAR_CHARACTERS}} {records}, {keys}{weight}")
-        if hot := ", ".join(f"{key_text(key)} ({count:,})" for key, count, _ in self.hottest):
+        figure = "{0:,}" if self.key_count is None else "{0:,} in partition {1}"
+        if hot := ", ".join(f"{key_text(key)} ({figure.format(*at)})" for key, *at in self.hottest):
             lines.append(f"hottest keys: {hot}")
         for (finding, figures), columns, rows, findings in self._flow_tables():
             lines += ["", f"{finding}. {figures}".strip(), text_table(columns, rows), *findings]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import math
-from collections import Counter
+from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
@@ -212,7 +212,7 @@ def examined(tallied: Tally, placed: Placed) -> Examination:
     """Return the examination of keys that have these partitions."""
     count, found = placed.partition_count, spread_of(placed)
     homes: dict[bytes, dict[int, int]] = {}
-    loads: dict[bytes, float] = Counter()
+    loads: dict[bytes, float] = defaultdict(int)
     for identity, index, records, load in zip(
         placed.identities, placed.partitions, placed.counts, placed.loads, strict=True
     ):

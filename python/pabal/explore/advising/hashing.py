@@ -154,8 +154,8 @@ class Writer:
             found, chosen = self._tally(columns), self._chosen(columns, partitions).tolist()
             rows = by_row(found, partitions, self.function)
             placed = regrouped(rows, found.sends(), chosen)
-            entries = zip(placed.keys, placed.serialized, placed.counts, strict=True)
-            return filling_of(entries, placed.partitions, placed.totals(placed.counts)[0])
+            parts = zip(placed.keys, placed.serialized, placed.counts, strict=True)
+            return filling_of(parts, placed.partitions, placed.totals(placed.counts)[0])
         recipe = self.recipe(columns)
         chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
         keys, records = pa.chunked_array(chunks).value_counts().flatten()
