@@ -246,7 +246,7 @@ TAKE_ONE = {
     "break": broken_off,
     "next": lambda records: next(iter(records())),
     "slice": lambda records: [record for record in islice(records(), 1)][0],  # noqa: C416, RUF015
-    "zip": lambda records: {n: one for n, one in zip([0], records(), strict=False)}[0],  # noqa: C416
+    "zip": lambda records: {n: it for n, it in zip([0], records(), strict=False)}[0],  # noqa: C416
     "expression": lambda records: next(record for record in records() if record.value),
     "behind a generator": lambda records: broken_off(lambda: passed_on(records())),
     "behind an expression": lambda records: broken_off(lambda: (one for one in records())),
