@@ -5,7 +5,9 @@ import math
 import random
 import zlib
 from collections import Counter
+from contextlib import ExitStack
 
+import confluent_kafka
 import pytest
 
 import pabal
@@ -120,6 +122,43 @@ def test_the_load_of_partitions_and_members(cluster, seed, kind):
             assert {one: sorted(own) for one, own in predicted.items()} == after
             if expected:
                 assert expected.fewest <= moves(partitions, group.assignment) <= expected.most
+
+
+@pytest.mark.parametrize("assignor", ["range", "roundrobin", "cooperative-sticky"])
+def test_the_members_of_confluent_kafka(cluster, assignor):
+    rows = draw_rows(random.Random(7))
+    plan = explore.spread(rows, 11, key="tenant", consumers=3, assignor=assignor)
+    cluster.create_topic("orders", partitions=11)
+    settings = {"bootstrap.servers": cluster.bootstrap_servers, "group.id": "billing"}
+    settings |= {"partition.assignment.strategy": assignor, "heartbeat.interval.ms": 100}
+    with ExitStack() as stack:
+        consumers = [confluent_kafka.Consumer(settings) for _ in range(3)]
+        for consumer in consumers:
+            stack.callback(consumer.close)
+            consumer.subscribe(["orders"])
+
+        def shared():
+            for consumer in consumers:
+                consumer.poll(0.01)
+            own = [sorted(at.partition for at in one.assignment()) for one in consumers]
+            is_even = sorted(map(len, own)) == [3, 4, 4]
+            return is_even and len(set().union(*own)) == 11 and own
+
+        real = cluster.wait_until(shared)
+    least, most = plan.busiest_shares
+    busiest = max(sum(plan.counts[index] for index in own) for own in real) / len(rows)
+    assert least - 1e-9 <= busiest <= most + 1e-9
+    if assignor != "cooperative-sticky":
+        assert sorted(real) == sorted(list(one.partitions) for one in plan.members)
+
+
+def test_a_topic_of_sarama_keeps_spreading_records_without_a_key(cluster):
+    topic = cluster.create_topic("orders", partitions=6)
+    keys = [key for number in range(500) for key in (number, None)]
+    topic.write(range(1000), keys=keys, partitioner="fnv1a_random")
+    assert explore.examine(topic).partitioners == (("sarama", 6),)
+    assert explore.spread(topic, 12).scattered == 500
+    assert sum(explore.advise(topic, rate=100).option(partitions=6).counts) == 500
 
 
 @pytest.mark.parametrize("partitioner", ["java", "sarama", "round_robin"])

@@ -242,6 +242,8 @@ def compare(
     (empty)        1     3             3         any  differs
     """
     if isinstance(partitions, Spread | Topic):
+        if weight is not None or key_serializer is not None:
+            raise TypeError("for two topics, pass weight and key_serializer to spread() of each")
         return Comparison(*pairing_of(keys, partitions, key, consumers, assignor, group))
     if consumers or assignor or group:
         raise TypeError(

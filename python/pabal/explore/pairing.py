@@ -143,7 +143,7 @@ def _side(data: object, key: Key, position: str) -> _Side:
 def _value(key: object) -> object:
     """Returns what is equal for the keys that a person would call equal, whatever their bytes."""
     if isinstance(key, bytes):
-        if len(key) in (4, 8) and key[0] in (0, 255):  # Java's integers.
+        if len(key) in (4, 8) and not _is_text(key):  # Java's integers.
             return b"%d" % int.from_bytes(key, "big", signed=True)
         if key[:1] not in (b"{", b"[", b'"'):
             return key
@@ -158,6 +158,10 @@ def _value(key: object) -> object:
             return _value(*key.values())
         return frozenset((name, key_bytes(item)) for name, item in key.items())
     return key_bytes(key)
+
+
+def _is_text(key: bytes) -> bool:
+    return key.decode(errors="surrogateescape").isprintable()
 
 
 def _is_together(own: _Key, theirs: _Key) -> bool:
