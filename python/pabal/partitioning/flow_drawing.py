@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from pabal._base.plurals import counted
 from pabal.display import WARNING_COLOR, size_text
 from pabal.partitioning.capacity import Layout
-from pabal.partitioning.filling import Filling
+from pabal.partitioning.filling import Bar, Filling
 from pabal.partitioning.flow_words import (
     cluster_findings,
     cluster_verdict,
@@ -38,7 +38,7 @@ class FlowBars:
     def __init__(self, sheet: Sheet, filling: Filling) -> None:
         self._sheet, self._edge, words = sheet, sheet.width - MARGIN, KeyWords(filling)
         self._keys = {
-            bar.partition: (words.name(bar.keys[0], 14), key_text(bar.keys[0].serialized))
+            bar.partition: (_name(bar, words), key_text(bar.keys[0].serialized))
             for bar in filling.bars
             if bar.keys and bar.keys[0].records >= _DOMINANT * bar.records > 0
         }
@@ -67,7 +67,8 @@ class FlowBars:
         self._add_rest([one.share for one in members[_MOST_ROWS:]], "member")
         self._add_findings(group_findings(group))
         self.legend.append(
-            "The parts of a member's bar are its partitions, and a tick marks the even share. "
+            "The parts of a member's bar are its partitions, some with their largest key and the "
+            "number of their other keys. A tick marks the even share. "
             f"Hatched partitions move if {group.joining.member} joins."
         )
 
@@ -159,6 +160,12 @@ class FlowBars:
             x += width
         if thin:
             yield box(x, 0, max(thin, 1), BAR_HEIGHT, BLUE, 0.3, rx=1)
+
+
+def _name(bar: Bar, words: KeyWords) -> str:
+    """Returns the largest key of a partition, with the number of its others."""
+    others = (bar.key_count or 1) - 1
+    return words.name(bar.keys[0], 14) + (f" +{others:,}" if others else "")
 
 
 def _followed(x: float, width: float, count: int) -> Iterator[str]:

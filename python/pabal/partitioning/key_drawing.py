@@ -40,7 +40,7 @@ def summary_of(filling: Filling) -> str:
     bound = "" if all(bar.is_exact for bar in filling.bars) else "at most "
     records = counted(filling.records, "record", commas=True)
     if filling.unit:
-        records = f"{shortened(filling.unit, 20)} of {amount_text(filling.records)}"
+        records = f"total {shortened(filling.unit, 20)} {amount_text(filling.records)}"
     partitions = counted(len(filling.counts), "partition", commas=True)
     return f"{bound}{records} in {partitions}, skew {filling.skew:.2f}"
 
@@ -130,7 +130,7 @@ class KeyBars:
         yield from row.parts
         if bar.reader:
             (member, lag), x = _reader_lines(bar), self._sheet.width - MARGIN
-            yield caption(x, 14, member, SMALL, text_anchor="end")
+            yield caption(x, 14 if lag else _MIDDLE, member, SMALL, text_anchor="end")
             yield label(x, 27, lag, SMALL, text_anchor="end")
         if bar.lag:
             length = max(1.5, self._axis.scale * min(bar.lag, bar.records) - 1)

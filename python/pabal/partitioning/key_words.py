@@ -127,7 +127,10 @@ class KeyWords:
         if part.serialized is None:
             return f"Records without a key fill {where}", f"They are {share} of all. {other}"
         if self._is_split(part):
-            figures = f"Its records there are {share} of all, and it lies in other partitions too."
+            of_all = self._of_all if self._filling.unit else "of all"
+            figures = (
+                f"Its records there are {share} {of_all}, and it lies in other partitions too."
+            )
         else:
             figures = (
                 f"It has {share} of {self.whole}. {other or 'More partitions cannot divide a key.'}"
