@@ -3,6 +3,8 @@
 import itertools
 import math
 import random
+import subprocess
+import sys
 import zlib
 from collections import Counter
 from contextlib import ExitStack
@@ -263,6 +265,9 @@ def test_avro_keys_are_compared_by_value():
         homes = Counter(key for key, _ in {(at.key["id"], at.partition) for at in orders.read()})
         report = explore.examine(orders)
         assert (report.keys, len(report.split_keys)) == (100, list(homes.values()).count(2))
+        command = ["topic", "keys", "a", "-b", cluster.bootstrap_servers, "--registry", url]
+        printed = subprocess.check_output([sys.executable, "-m", "pabal", *command], timeout=60)
+        assert b"200 records with 100 keys" in printed
 
 
 def test_keys_move_from_where_they_lie(cluster):

@@ -25,6 +25,7 @@ from pabal.command.terminal import (
     print_json,
     print_table,
 )
+from pabal.command.text_serializers import add_registry_option, registry_of
 from pabal.descriptions import TopicPartition
 from pabal.errors import (
     InvalidConfigError,
@@ -103,6 +104,7 @@ def add_options(parser: CommandParser) -> None:
         metavar="COUNT",
         help="the most records to read; a larger topic is sampled; default: a million",
     )
+    add_registry_option(keys, "to compare keys by their values")
 
     alter: CommandParser = parser.add_request(
         "alter", "add partitions, or change the retention", lambda options: _alter(alter, options)
@@ -245,7 +247,7 @@ def _keys(options: Namespace) -> int:
     from pabal.tables.scan import Scan
 
     login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
-    reading = TO_THE_END | {"timeout": options.timeout}
+    reading = TO_THE_END | {"timeout": options.timeout, "registry": registry_of(options)}
     limit = LIMIT if options.limit is None else options.limit
     with connected(options) as admin, nearest_topic(admin, options.name), user_errors():
         scan = Scan(options.name, login, None, reading, lambda: admin)
