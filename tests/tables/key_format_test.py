@@ -165,11 +165,40 @@ def test_latest_takes_the_last_write_after_growth_whatever_its_time(cluster, see
     assert {row["id"]: row["turn"] for row in topic.read(latest=True)} == model
 
 
-def test_latest_trusts_the_time_of_a_producer_that_has_not_seen_the_growth(wide):
+def test_latest_refuses_if_growth_and_close_times_disagree(wide):
     for second, count in enumerate([4, 3]):
         for key, partition in enumerate(explore.partitions_for(range(30), count)):
             wide.write({"id": key, "at": second}, key="id", time="at", partition=partition)
-    assert {row["at"] for row in wide.read(latest=True)} == {1}
+    with pytest.raises(PabalError, match="may not be those of their writing"):
+        wide.read(latest=True)
+    wide.write([{"id": key, "at": 2} for key in range(30)], key="id")
+    assert {row["at"] for row in wide.read(latest=True)} == {2}
+
+
+@pytest.mark.parametrize("seed", seeds(6, of=60, first=SEED))
+def test_latest_after_growth_is_right_or_refuses(cluster, seed):
+    dice, model = random.Random(seed), {}
+    topic = cluster.create_topic("stock", 2, config={"retention.ms": -1}, replace=True)
+    count = dice.choice([2, 5, 60])
+    for turn in range(2):
+        if turn:
+            topic.add_partitions(dice.randint(3, 6))
+        at = 1_600_000_000_000 - turn * dice.choice([1000, 86_400_000])
+        topic.write(
+            [{"id": key, "turn": turn, "at": at} for key in range(count)], key="id", time="at"
+        )
+        model |= dict.fromkeys(range(count), turn)
+    try:
+        assert {row["id"]: row["turn"] for row in topic.read(latest=True)} == model
+    except PabalError as error:
+        assert "cannot tell the current row" in str(error)
+
+
+def test_latest_refuses_a_time_that_is_older_than_the_records_before_it(wide):
+    for partition, key, at in [(0, b'{"id":1}', 5), (1, b"2", 9), (1, b"1", 3)]:
+        wide.write([{"id": 1, "at": at}], keys=[key], time="at", partition=partition)
+    with pytest.raises(PabalError, match="current row of 1 key"):
+        wide.read(latest=True)
 
 
 def test_latest_refuses_versions_that_nothing_orders(wide):

@@ -1,13 +1,12 @@
 // Finds the newest record of each key. Within a partition, that is the record with the highest
 // offset. After partitions were added to a topic, a key can be in several partitions. Its last
 // record in each of them is then compared by its place, if the topic's growth explains that, and
-// otherwise by timestamp.
+// otherwise by timestamp. Where the two leave a doubt, the newest record is not known.
 #include <pybind11/stl.h>
 
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <compare>
 #include <cstring>
 #include <map>
 #include <optional>
@@ -114,13 +113,16 @@ public:
         return keyless;
     }
 
-    // Returns some keys that are in several partitions, with each of their partitions.
+    // Returns some keys that one spelling has in several partitions, with each of their partitions.
     std::vector<std::pair<py::bytes, std::int32_t>> spread_keys(std::size_t most) const {
         std::vector<std::pair<py::bytes, std::int32_t>> found;
         if (spread_.empty()) return found;
         keys_.for_each([&](const streams::Slot* slot) {
             const std::string_view versions = slot->value();
             if (versions.size() == sizeof(Version) || found.size() >= most) return;
+            for (std::size_t at = 0; at < versions.size(); at += sizeof(Version)) {
+                if (version_at(versions, at).key_size != version_at(versions, 0).key_size) return;
+            }
             const py::bytes key(spread_.at(std::string(slot->key())));
             for (std::size_t at = 0; at < versions.size(); at += sizeof(Version))
                 found.emplace_back(key, version_at(versions, at).partition);
@@ -200,8 +202,10 @@ private:
     // The last record of a key in one partition. The value of a slot is an array of these.
     struct Version {
         std::int64_t timestamp;
+        std::int64_t reached;  // The greatest timestamp of the partition up to this record.
         std::int64_t offset;
         std::int32_t partition;
+        std::int32_t key_size;     // Of the stored key, which tells two spellings apart.
         std::int32_t column_list;  // A number of `column_lists_`, `deleted` or `unknown_columns`.
     };
 
@@ -222,33 +226,33 @@ private:
     // Returns the newest version of a key, and one that may as well be the newest.
     std::pair<Version, std::optional<Version>> newest_of(const streams::Slot& slot) const {
         const std::string_view versions = slot.value();
-        Version newest = version_at(versions, 0);
-        std::optional<Version> rival;
-        if (versions.size() == sizeof(Version)) return {newest, rival};
+        if (versions.size() == sizeof(Version)) return {version_at(versions, 0), std::nullopt};
         const std::string& key = spread_.at(std::string(slot.key()));
-        for (std::size_t at = sizeof(Version); at < versions.size(); at += sizeof(Version)) {
-            const Version other = version_at(versions, at);
-            const auto order = compare(key, other, newest);
-            if (order < 0) continue;
-            rival = order == 0 ? std::optional(newest) : std::nullopt;
-            newest = other;
-        }
-        return {newest, rival};
+        std::vector<Version> all;
+        for (std::size_t at = 0; at < versions.size(); at += sizeof(Version))
+            all.push_back(version_at(versions, at));
+        std::vector<Version> last = all;
+        std::erase_if(last, [&](const Version& one) {
+            return std::ranges::any_of(all, [&](auto& other) { return follows(key, other, one); });
+        });
+        if (last.empty()) last = all;  // Places and timestamps contradict each other.
+        std::ranges::partition(last, [](const Version& one) { return one.column_list != deleted; });
+        return {last[0], last.size() > 1 ? std::optional(last[1]) : std::nullopt};
     }
 
-    // Orders the versions of a key in two partitions by the time at which they were written.
-    std::strong_ordering compare(std::string_view key, const Version& one,
-                                 const Version& other) const {
-        const auto by_time = one.timestamp <=> other.timestamp;
+    // Returns true if one version of a key is known to be written after another.
+    bool follows(std::string_view key, const Version& one, const Version& other) const {
         const auto [first, last] = growth_.counts_for(key, one.partition);
         const auto [other_first, other_last] = growth_.counts_for(key, other.partition);
         // A key may have left a partition when the topic grew, and come back when it grew again.
         const bool are_apart = last < other_first || other_last < first;
-        if (first == 0 || other_first == 0 || !are_apart) return by_time;
-        const bool may_overlap =
-            by_time != 0 && std::max(one.timestamp, other.timestamp) - growth_.overlap <=
-                                std::min(one.timestamp, other.timestamp);
-        return may_overlap ? by_time : first <=> other_first;
+        if (first == 0 || other_first == 0 || !are_apart || one.key_size != other.key_size) {
+            // A record with an earlier time of an event may have been written at any time since.
+            return one.timestamp > other.reached;
+        }
+        // A producer that has not seen the growth looks like a correction with an earlier time.
+        return first > other_first && (other.timestamp <= one.timestamp ||
+                                       other.timestamp - growth_.overlap > one.timestamp);
     }
 
     const Identifier& identifier_of(const SlicedRecord& record, std::string_view shape) {
@@ -273,8 +277,12 @@ private:
             last_headers_ = headers;
             last_unchanged_ = streams::unchanged_header(headers);
         }
-        Version version{parts.timestamp, parts.offset, record.slice->batch->partition.value(),
-                        unknown_columns};
+        const std::int32_t partition = record.slice->batch->partition.value();
+        std::int64_t& reached = reached_.try_emplace(partition, parts.timestamp).first->second;
+        reached = std::max<std::int64_t>(reached, parts.timestamp);
+        const auto key_size = static_cast<std::int32_t>(stored_key.size());
+        Version version{parts.timestamp, reached,  parts.offset,
+                        partition,       key_size, unknown_columns};
         if (parts.value_size < 0) {
             version.column_list = deleted;
             has_deletes_ = true;
@@ -340,6 +348,7 @@ private:
     // The stored bytes of the keys that are in several partitions.
     std::unordered_map<std::string, std::string> spread_;
     Growth growth_;
+    std::map<std::int32_t, std::int64_t> reached_;  // By partition; see `Version`.
     std::vector<Arrival> arrivals_;
     // Cached, because most records have exactly the headers of the record before them.
     std::string_view last_headers_;

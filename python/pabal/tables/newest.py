@@ -84,9 +84,10 @@ def current_offsets(
         first, first_offset, second, second_offset = ties[0]
         raise PabalError(
             f"latest=True cannot tell the current row of {counted(len(ties), 'key')} in "
-            f"{decoder.topic}, whose last records in two partitions have the same timestamp, such "
-            f"as offset {first_offset} of partition {first} and offset {second_offset} of "
-            f"partition {second}: write these rows again, or choose one with partition="
+            f"{decoder.topic}, whose last records in two partitions have the same timestamp, or "
+            f"times that may not be those of their writing, such as offset {first_offset} of "
+            f"partition {first} and offset {second_offset} of partition {second}: write these rows "
+            "again, or choose one with partition="
         )
     return offsets
 
