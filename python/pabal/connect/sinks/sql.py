@@ -105,7 +105,7 @@ class SqlSink(Sink, ABC):
         self._log_once = lru_cache(maxsize=1024)(self.context.log.warning)
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._last_keys: dict[str, bytes | None] = {}  # By topic.
-        self._text_keys = TextKeys(self._database, self.context._warn, may_alter=self.alter_tables)
+        self._text_keys = TextKeys(self._database, may_alter=self.alter_tables)
         self._writer = SqlWriter(
             self._database,
             self.context,

@@ -6,8 +6,9 @@ for some types, and the text ``1.0`` is another key than ``1.000``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
+from pabal.connect.api import ConfigError
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.values import converter, fits
 from pabal.rows.type_names import precision_and_scale
@@ -18,9 +19,8 @@ __all__ = ["TextKeys"]
 class TextKeys:
     """The types in which one task has found the keys of its tables to be spelled."""
 
-    def __init__(self, database: Database, warn: Callable[[str], None], *, may_alter: bool) -> None:
+    def __init__(self, database: Database, *, may_alter: bool) -> None:
         self._database = database
-        self._warn = warn
         self._may_alter = may_alter
         self._kinds: dict[tuple[Name, str], str] = {}  # By table and column.
 
@@ -49,13 +49,11 @@ class TextKeys:
         if not pairs:
             return
         if not (table.is_ours and self._may_alter):
-            self._warn(
+            raise ConfigError(
                 f"column {column} of table {table} is text, and has keys such as "
                 f"{pairs[0][0][index]} that records now spell {pairs[0][1][index]}, so their rows "
-                "are no longer updated or deleted; respell these keys, or copy the topic to a new "
-                "table"
+                "cannot be updated or deleted; respell these keys, or copy the topic to a new table"
             )
-            return
         by_key = database.where(table, key, lambda _: database.PARAMETER)
         with database.transaction():
             for old, new in pairs:

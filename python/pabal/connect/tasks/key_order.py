@@ -2,9 +2,9 @@
 
 The bytes of a key choose its partition, and they include its schema or the schema's id. So after
 ``ALTER TABLE``, Debezium sends the changes of a row to another partition than before, and so does
-`Topic.write` with ``1`` after a file source's ``{"id":1}``. Partitions are not read in step, so the
+a producer with ``1`` after a file source's ``{"id":1}``. Partitions are not read in step, so the
 first record of a new spelling waits until all older records of its topic are written, by whichever
-task.
+task. If a writer without schemas turns out to have been overtaken, its topic stops.
 
 pabal's own sources and programs need none of this, because they delete the old keys themselves.
 """
@@ -16,13 +16,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Any
 
 from pabal import _core
 from pabal.connect.api import Rejected
 from pabal.connect.offsets import sink_group
 from pabal.connect.tasks.batches import Batch, connect_record
+from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.records import Record, TopicPartition
@@ -43,11 +44,13 @@ _Keys = Callable[[], Mapping[str, Sequence[bytes]]]
 
 _MOST_CHANGES = 10  # Spellings that take turns would otherwise need a commit for each record.
 _MOST_SEARCHED = 1000  # Records of a partition, for one that has a key or a value.
+_LAST_OFFSETS = 8  # Some may be the markers of transactions.
 _SAMPLE_BYTES = 16 << 10
 _REMEDY = "take a snapshot into a new topic, and copy that to a new table"
-_MIXED_REMEDY = (
-    "Let all writers spell keys alike. To mend the copy, write topic.read(latest=True) to a new "
-    "topic, and copy that to a new table"
+_MIXED = (
+    "the keys of {} switch back and forth between spellings, so the changes of a row may be in "
+    "several partitions, and their order is not known. Let all writers spell keys alike, write "
+    "topic.read(latest=True) to a new topic, and copy that to a new table"
 )
 
 
@@ -58,7 +61,6 @@ class _Topic:
     name: str
     has_schema_ids: bool  # Otherwise a key that starts with a zero byte may be a number.
     is_mixed: bool = False  # Plain JSON or text has two spellings, one of which may be bare.
-    newest: int = 0  # The greatest timestamp of the written records.
     history: KeyHistory = field(default_factory=KeyHistory)
     spellings: list[str] = field(default_factory=list)  # In the order in which they were written.
     ends: dict[TopicPartition, int] = field(default_factory=dict)  # After the written records.
@@ -66,12 +68,14 @@ class _Topic:
 
     def add_spelling(self, spelling: str) -> None:
         """Admit the keys of another spelling, instead of those of the last one."""
+        if self.is_mixed and spelling in self.spellings:  # These may take any number of turns.
+            self.spellings.remove(spelling)
         self.spellings.append(spelling)
         self._current = re.compile(spelling.encode())
 
     def forget(self) -> None:
         """Start anew, since the topic is written again."""
-        self.spellings, self.ends, self.newest, self._current = [], {}, 0, None
+        self.spellings, self.ends, self._current = [], {}, None
 
     def spelling(self, record: _Record) -> str | None:
         """Return the spelling of a key; None if it says nothing about the order."""
@@ -86,7 +90,7 @@ class _Topic:
         """Return whether a record may be written without a look at the other partitions."""
         if self._current and self._current.fullmatch(record.key or b""):
             return True
-        is_given_up = len(self.spellings) > _MOST_CHANGES
+        is_given_up = len(self.spellings) > _MOST_CHANGES and not self.is_mixed
         return is_given_up or self.spelling(record) in (None, *self.spellings[-1:])
 
     def age(self, record: _Record) -> tuple[int, int, str]:
@@ -121,9 +125,7 @@ class KeyOrder:
             lasts = {(record.topic, record.partition): record for record in map(rest.pop, ready)}
             for last in lasts.values():
                 if last.topic in topics:
-                    topic = topics[last.topic]
-                    topic.ends[_partition(last)] = (last.offset or 0) + 1
-                    topic.newest = max(topic.newest, last.timestamp or 0)
+                    topics[last.topic].ends[_partition(last)] = (last.offset or 0) + 1
         return rest
 
     def _ready(self, topics: Mapping[str, _Topic], rest: Mapping[int, _Record]) -> list[int]:
@@ -160,15 +162,20 @@ class KeyOrder:
         spelling = topic.spelling(first)
         if spelling is None or topic.spelling(min([first, *others], key=topic.age)) != spelling:
             return
+        if topic.is_mixed and len(starts) > 1:
+            positions = unwritten | {at: one.offset or 0 for at, one in firsts.items()}
+            for last in self._last_keys(topic, starts, positions):
+                is_newer = (last.timestamp or 0) > (first.timestamp or 0)
+                if is_newer and topic.spelling(last) != spelling:
+                    raise Blocked(starts, _MIXED.format(topic.name))
         is_doubtful = spelling in topic.spellings or len(topic.spellings) == _MOST_CHANGES
-        is_doubtful |= topic.is_mixed and (first.timestamp or 0) < topic.newest
+        is_doubtful &= not topic.is_mixed
         # The keys of several tables take turns too, and have had a warning that names them.
         if is_doubtful and len(starts) > 1 and not topic.history.doubt(topic.name, "the copy"):
-            forms = "spellings" if topic.is_mixed else "schemas"
-            remedy = _MIXED_REMEDY if topic.is_mixed else f"If the table was altered, {_REMEDY}"
             self._task.warn(
-                f"the keys of {topic.name} switch back and forth between {forms}, so the changes "
-                f"of a row may be in several partitions, and may be written out of order. {remedy}"
+                f"the keys of {topic.name} switch back and forth between schemas, so the changes "
+                "of a row may be in several partitions, and may be written out of order. If the "
+                f"table was altered, {_REMEDY}"
             )
         topic.add_spelling(spelling)
         self._note(topic, [first])
@@ -235,6 +242,18 @@ class KeyOrder:
         """Return the first record of each partition, from some offset on, that has a spelling."""
         found = (next(filter(topic.spelling, log), None) for log in self._logs(starts))
         return [record for record in found if record is not None]
+
+    def _last_keys(
+        self,
+        topic: _Topic,
+        starts: Mapping[TopicPartition, int],
+        ends: Mapping[TopicPartition, int],
+    ) -> Iterator[Record]:
+        """Yield the records with a spelling among the last ones before some offsets."""
+        near = {at: max(starts[at], end - _LAST_OFFSETS) for at, end in ends.items()}
+        for log in self._logs({at: start for at, start in near.items() if start < ends[at]}):
+            before = takewhile(lambda one: one.offset < ends[_partition(one)], log)
+            yield from filter(topic.spelling, before)
 
     def _logs(self, starts: Mapping[TopicPartition, int]) -> Iterator[Iterator[Record]]:
         """Yield the records of one partition after the other."""
