@@ -63,9 +63,13 @@ struct Source {
     bool is_key_guessed = false;  // From the records, when the program started.
     // A join compares these keys with columns, so a key that is a JSON object stops the task.
     bool needs_plain_keys = false;
-    // If set, the warning for a key that is spelled otherwise than the example, or without one,
-    // than the first key that a task reads.
-    std::string spelling_warning;
+    // A join compares these keys as bytes, and the topic had none at the start. The task stops at a
+    // key that lacks this beginning, or that a program would spell otherwise as these columns.
+    std::string joined_prefix;
+    columns::Schema joined_columns;
+    // If set, the task stops with this reason at a key that is spelled otherwise than the example,
+    // or without one, than the first key that the task reads.
+    std::string spelling_error;
     std::string example_key;
 
     // Turns a record of another format into a change record. It gets the column "value", and gives

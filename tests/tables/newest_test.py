@@ -119,14 +119,12 @@ def test_keys_of_two_schemas_are_compared_by_value(cluster: Cluster, topic: Topi
     assert topic.read(latest=True).keys == [{"id": 3}, {"id": 1}]
 
 
-def test_a_program_agrees_or_warns(
-    cluster: Cluster, topic: Topic, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_program_agrees_or_refuses(cluster: Cluster, topic: Topic) -> None:
     topic.write([{"id": Decimal("9.5"), "n": 1}, {"id": Decimal("9.50"), "n": 2}], key="id")
     program = cluster.streams("sums")
     program.table(topic.name).select(col("n").sum()).to("sum")
     program.run(until="end")
     assert cluster.topic("sum").read(latest=True).values == [{"n": 2}]
     topic.write([{"n": 3}], keys=['{"id":1}'])
-    cluster.streams("mixed").table(topic.name)
-    assert "two rows for one key" in caplog.text
+    with pytest.raises(ValueError, match="two rows for one key"):
+        cluster.streams("mixed").table(topic.name).head()

@@ -115,6 +115,8 @@ void bind_parts_of_plan(py::module_& module) {
         .def_property_readonly("key", [](const Shape& s) { return schema_object(s.key); })
         .def_property_readonly("is_key_read",
                                [](const Shape& s) { return s.key_form != streams::KeyForm::own; })
+        .def_property_readonly(
+            "is_key_object", [](const Shape& s) { return s.key_form == streams::KeyForm::object; })
         .def_readonly("is_table", &Shape::is_table)
         .def_property_readonly("history",
                                [](const Shape& s) {

@@ -85,8 +85,12 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     }
     source.is_key_guessed = !options.flag("is_key_declared");
     source.needs_plain_keys = options.flag("needs_plain_keys");
-    if (options.is_set("watches_spelling")) {
-        source.spelling_warning = options.text("spelling_warning");
+    if (options.is_set("needs_joined_keys")) {
+        source.joined_prefix = options.text("joined_prefix");
+        source.joined_columns = schema_from(options["joined_columns"]);
+    }
+    if (options.is_set("needs_one_spelling")) {
+        source.spelling_error = options.text("spelling_error");
         source.example_key = options.text("example_key");
     }
     source.is_inferred = options.has("inferred");

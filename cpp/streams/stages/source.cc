@@ -262,7 +262,7 @@ private:
 
     Frame with_read_keys(Frame rows) {
         const columns::ColumnPtr keys = rows.columns[meta::key];
-        if (source_.needs_plain_keys) refuse_object_keys(*keys);
+        check_joined_keys(*keys);
         if (source_.key.empty()) return rows;
         std::vector<columns::RowError> errors;
         rows.columns[meta::key] = share(read_keys(source_.key, source_.key_form, *keys, arena(),
@@ -271,18 +271,39 @@ private:
         return without_failed(std::move(rows), errors, raw_);
     }
 
+    // When pabal's database sources and programs respell a key, they delete the old spelling.
+    static bool may_respell(const Frame& rows, std::size_t row) {
+        const std::string_view headers = rows.columns[meta::headers]->texts[row];
+        return !columns::last_header(headers, "position").empty() ||
+               !columns::last_header(headers, "key_columns").empty();
+    }
+
     void watch_spelling(const Frame& rows) {
         const std::vector<std::string_view>& keys = rows.columns[meta::key]->texts;
-        if (example_key_.empty() && !keys.empty()) example_key_ = keys.front();
+        for (std::size_t row = 0; example_key_.empty() && row < keys.size(); ++row) {
+            example_key_ = keys[row];
+            may_respell_example_ = may_respell(rows, row);
+        }
         const auto row = find_other_spelling(keys, example_key_);
         if (!row) return;
         is_watching_spelling_ = false;
-        warn_of_loss(rows, static_cast<std::uint32_t>(*row), "key", source_.spelling_warning);
+        if (!may_respell_example_ || !may_respell(rows, *row)) stop(source_.spelling_error);
     }
 
-    void refuse_object_keys(const columns::Column& keys) {
-        for (const std::string_view key : keys.texts) {
-            if (!key.starts_with("{\"") && !key.starts_with('\0')) continue;
+    void check_joined_keys(const columns::Column& keys) {
+        const columns::Schema& joined = source_.joined_columns;
+        if (!source_.needs_plain_keys && source_.joined_prefix.empty()) return;
+        std::vector<columns::RowError> unread;
+        const columns::Column own =
+            joined.empty() ? columns::Column{}
+                           : read_keys(joined, KeyForm::value, keys, arena(), &unread);
+        for (std::size_t row = 0; row < keys.size; ++row) {
+            const std::string_view key = keys.texts[row];
+            const bool is_plain = !key.starts_with("{\"") && !key.starts_with('\0');
+            const bool fits = (is_plain || !source_.needs_plain_keys) &&
+                              key.starts_with(source_.joined_prefix) &&
+                              (joined.empty() || bytes_in(own, row) == key);
+            if (fits || key.empty()) continue;
             return stop(fmt::format(
                 "{0} has the key {1}, which its join cannot compare with the other side; read {0} "
                 "with key=, and start over with `pabal streams reset`",
@@ -504,8 +525,9 @@ private:
     std::vector<bool> wanted_;
     std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
     std::set<std::string> losses_;  // The fields that were warned of.
-    bool is_watching_spelling_ = !source_.spelling_warning.empty();
+    bool is_watching_spelling_ = !source_.spelling_error.empty();
     std::string example_key_ = source_.example_key;
+    bool may_respell_example_ = false;
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.

@@ -57,6 +57,7 @@ LISTED = {
     "output/": {"is_own", "stale_before"},
     "claim/": {"at"},
     "rows/": {"topic_id", "type", "key"},
+    "spelling/": {"form", "names", "kinds", "is_spaced", "around", "size_bytes"},
     "version": {"results", "sources"},
     "joins": {"by_key"},
 }

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import logging
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -21,12 +21,13 @@ from pabal.streams.steps import Step
 
 __all__ = ["Sample", "SampledKeys"]
 
-_log = logging.getLogger("pabal.streams")
 _JAVA_NUMBERS = {
     2: serializers.short_deserializer,
     4: serializers.integer_deserializer,
     8: serializers.long_deserializer,
 }
+# Before the first value: an envelope, the name of a field, a quote, or the zero of a binary number.
+_START = re.compile(rb'\{"schema".*"payload": ?|\{"[^"]*": ?|["\0]')
 _TEXT_KEY = (Field("key", Type("text")),)
 
 
@@ -88,6 +89,23 @@ class SampledKeys:
         return len(key) if self._java_deserializer else '"' if key.startswith(b'"') else ""
 
     @property
+    def newest(self) -> bytes:
+        """The newest key, if there is one."""
+        return self._raw[-1] if self._raw else b""
+
+    @property
+    def prefix(self) -> bytes:
+        """The bytes with which the keys begin because of their spelling."""
+        if not self._raw:
+            name = next(iter(self._sample.types or ()), "")
+            return f"{{{to_json(name)}:".encode() if name else b""
+        key = self._raw[-1]
+        if self._is_avro:
+            return key[:5]
+        start = _START.match(key)
+        return start[0] if start and all(one.startswith(start[0]) for one in self._raw) else b""
+
+    @property
     def _java_deserializer(self) -> serializers.Deserializer | None:
         sizes = set(map(len, self._raw))
         is_binary = len(sizes) == 1 and not self._is_avro and _look(self._raw[0]) == "binary"
@@ -107,14 +125,10 @@ class SampledKeys:
         """
         known = [other for other in others if other.spelling is not None]
         if self.spelling is None:
-            is_plain = bool(known) and all(other.spelling == "" for other in known)
-            return {"needs_plain_keys": is_plain and self._sample.may_grow}
-        if self.spelling and not known:
-            _log.warning(
-                "%s has no keys yet, so its join with %s compares keys as bytes, such as %s; pass "
-                "key= to both to compare their values",
-                *(others[0].topic, self.topic, self.example),
-            )
+            if not known or not self._sample.may_grow:
+                return {}
+            is_plain = all(other.spelling == "" for other in known)
+            return _expecting(is_plain=is_plain, like=None if is_plain else known[0])
         is_alike = all(
             other.spelling == self.spelling or other._every_key & self._every_key for other in known
         )
@@ -126,13 +140,12 @@ class SampledKeys:
         if kind in ("bytes", "structure", "json") and wanted[0].type.form != "untyped":
             return {}  # The program spells the keys itself.
         if not self._raw and not self._sample.types and kind != "decimal":
-            if kind in ("timestamp", "real") and self._sample.may_grow:
-                _log.warning(
-                    "%s has no keys yet, so its join expects them as a program spells them; if "
-                    "they come from Topic.write, read it with key=",
-                    self.topic,
-                )
-            return {"needs_plain_keys": bool(wanted) and self._sample.may_grow}
+            if not (wanted and self._sample.may_grow):
+                return {}
+            # `Topic.write` spells times and reals otherwise than a program does.
+            return _expecting(
+                is_plain=True, columns=wanted if kind in ("timestamp", "real") else ()
+            )
         translation = self._translation
         if kind == "text" and not translation.key_deserializer and self._may_be_text:
             return {}
@@ -158,7 +171,7 @@ class SampledKeys:
         else:
             names = ["key"] if kind else [f"key {index}" for index in range(len(wanted))]
             key = tuple(map(Field, names, (field.type for field in wanted))) or _TEXT_KEY
-        options = key_options(key, fields is not None, translation)
+        options = _expecting() | key_options(key, fields is not None, translation)
         needs_all = translation.key_deserializer or translation.registry
         return options | ({"translation": "all"} if needs_all else {})
 
@@ -195,6 +208,19 @@ class SampledKeys:
             f"the join with {self.topic} can never match: its keys, such as {self.example}, are "
             f"not {other}; {advice}. To compare their bytes anyway, pass key=bytes"
         )
+
+
+def _expecting(
+    *, is_plain: bool = False, like: SampledKeys | None = None, columns: Schema = ()
+) -> dict[str, Any]:
+    """Return the options that stop the source of an empty topic at a key that cannot match."""
+    return {
+        "needs_plain_keys": is_plain,
+        "needs_joined_keys": True,
+        "joined_prefix": like.prefix if like else b"",
+        "joined_columns": columns,
+        "example_key": like.newest if like else b"",
+    }
 
 
 def _respelled(key: bytes, wanted: Schema) -> bytes | None:

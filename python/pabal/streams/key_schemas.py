@@ -3,12 +3,11 @@
 A key's bytes include its schema or the schema's id, and the way in which its writer spells it. They
 choose the partition, so the old records of a key may be in another partition than the new ones, and
 be read later. After a change of the schema, a table therefore orders its updates by their time. Two
-spellings only get a warning, because other writers' timestamps may be times of events.
+spellings are refused instead, because other writers' timestamps may be times of events.
 """
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -23,7 +22,6 @@ from pabal.streams.class_losses import hasty
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.live.clients import Clients
-from pabal.streams.sources import TWO_KEYS
 from pabal.streams.steps import Step
 
 __all__ = ["ordered_across_key_schemas"]
@@ -34,12 +32,20 @@ _NOT_ORDERED = (
     "the keys of {} have several schemas or spellings, so a table with everywhere=True may keep an "
     "outdated row; read it without that option"
 )
-_OUTDATED_ROW = (
-    'the keys of {} have two spellings, such as 1 and {{"id":1}}, which are in different '
-    "partitions, so its table may keep an outdated row; give the table time=record.timestamp"
+_NO_MATCH = (
+    "{0} has a key that is spelled otherwise than those of the other side of its join; read {0} "
+    "with key=, and start over with `pabal streams reset`"
 )
-
-_log = logging.getLogger("pabal.streams")
+_TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, '
+_OUTDATED_ROW = _TWO_SPELLINGS + (
+    "which are in different partitions, so its table may keep an outdated row; give the table "
+    "time=record.timestamp"
+)
+_TWO_KEYS = _TWO_SPELLINGS + (
+    "so results may have two rows for one key; pass key= with the key's columns to compare their "
+    "values, or key=bytes if they are different keys. If a stream has added to the program's "
+    "state, also run `pabal streams reset`"
+)
 
 
 def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: bool) -> Step:
@@ -64,7 +70,7 @@ def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: boo
     rows = (dict(one.headers) for one in sample if one.value is not None)
     if len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
         if options["is_global"]:
-            _log.warning("%s", _NOT_ORDERED.format(topic))
+            raise ValueError(_NOT_ORDERED.format(topic))
         return replace(step, options={**options, "time": record.timestamp})
     step = replace(step, options={**options, "translator": replace(translation, key_order=order)})
     return _watching(step, sample, _NOT_ORDERED if options["is_global"] else _OUTDATED_ROW)
@@ -74,20 +80,20 @@ def _comparing_bytes(source: Step, clients: Clients) -> Step:
     sample: list[Record] = []
     with hasty(clients) as readers:
         sample = _sample(readers, source.options["topic"])
-    return _watching(source, sample, TWO_KEYS)
+    return _watching(source, sample, _TWO_KEYS)
 
 
 def _watching(source: Step, sample: Sequence[Record], template: str) -> Step:
-    """Warn if the sample's keys have two spellings, or else have the source watch for a second."""
+    """Refuse a sample whose keys have two spellings, and have the source stop at a second one."""
     # When pabal's sources and programs respell a key, they delete the old spelling.
     if sample and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample):
         return source
-    keys, warning = [one.key for one in sample if one.key], template.format(source.options["topic"])
+    keys, topic = [one.key for one in sample if one.key], source.options["topic"]
     if has_two_spellings(keys):
-        _log.warning("%s", warning)
-        return source
-    example = keys[0] if keys else b""
-    watch = {"watches_spelling": True, "spelling_warning": warning, "example_key": example}
+        raise ValueError(template.format(topic))
+    example = keys[0] if keys else source.options.get("example_key", b"")
+    error = (_NO_MATCH if example and not keys else template).format(topic)
+    watch = {"needs_one_spelling": True, "spelling_error": error, "example_key": example}
     return replace(source, options={**source.options, **watch})
 
 

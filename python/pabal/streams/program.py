@@ -34,6 +34,7 @@ from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.earlier_joins import with_earlier_joins
 from pabal.streams.live.edits import Defined, Edit
+from pabal.streams.live.output_keys import OutputKeys
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.reset import Leftovers, reset
 from pabal.streams.live.topics import Preparation
@@ -405,6 +406,7 @@ class Streams:
         on_failure: Callable[[_core.Failure], bool],
         catalog: Catalog | None = None,
         dead_letters: str | None = None,
+        outputs: OutputKeys | None = None,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -416,27 +418,35 @@ class Streams:
             listed = list(map(with_null_ratios, with_joined_keys(steps, catalog.sample)))
             listed = list(map(catalog.guarded, listed, used_columns(steps)))
             listed = with_existing_topics(listed, self.id, catalog.topics)
+        if outputs is not None:
+            listed = list(map(outputs.followed, listed))
         dead_letters = dead_letters or self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
 
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
         listing = ProgramTopic(clients, self.id, set(clients.admin.list_topics()))
-        define = partial(self._defined_by, clients, failures)
+        define = partial(self._defined_by, clients, listing, failures)
         return with_earlier_joins(self._steps, listing, clients, define)
 
     def _defined_by(
-        self, clients: Clients, failures: FailureHandler | None, written: Ordered
+        self,
+        clients: Clients,
+        listing: ProgramTopic,
+        failures: FailureHandler | None,
+        written: Ordered,
     ) -> Defined:
         steps = with_distinct_names(written, self.id)
         failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients)
-        plan = self._plan(steps, failures, catalog, self._letters_on_cluster)
+        outputs = OutputKeys(clients, listing)
+        plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs)
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
         warnings += frame_warnings(steps, partial(written_types, clients))
         warnings += class_warnings(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
-        return Defined(plan, digests_of(steps), warnings, inferred, new_names(written, steps))
+        names = new_names(written, steps)
+        return Defined(plan, digests_of(steps), warnings, inferred, outputs.spellings, names)
 
     def _source(
         self,

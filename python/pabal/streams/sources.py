@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -14,7 +13,6 @@ from pabal._base.guesses import did_you_mean
 from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import NULL, VARIANT, Field, Schema, Type, structure_of
 from pabal.rows.inference import OF_CLASS
-from pabal.rows.key_spellings import has_two_spellings
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
 from pabal.schemas.schema_ids import registry_of
@@ -36,13 +34,6 @@ OPAQUE_KEY = (Field("key", Type("bytes")),)
 _ENVELOPE = {"schema", "payload", "op", "source", "ts_ms", "ts_us", "ts_ns", "transaction"}
 # A program spells keys of these kinds as `Topic.write` does, so they keep their bytes.
 _SPELLED_ALIKE = ("integer", "text", "date", "boolean")
-TWO_KEYS = (
-    'the keys of {} have two spellings, such as 1 and {{"id":1}}, so results may have two rows for '
-    "one key; pass key= with the key's columns to compare their values, and give a table "
-    "time=record.timestamp. If a result comes from a stream too, then run `pabal streams reset`"
-)
-
-_log = logging.getLogger("pabal.streams")
 
 
 class Inferred(NamedTuple):
@@ -122,8 +113,6 @@ class Reading:
             is_object = found.needs_translation and any(data[:1] in (b"{", b"\0") for data in keys)
             is_bare = len(key) == 1 and not is_object
             found = replace(found, key=key, is_key_bare=is_bare)
-        elif is_table and self.key is None and has_two_spellings(_keys_in(found)):
-            _log.warning("%s", TWO_KEYS.format(self.topic))
         return self._with_key(untyped(row.fields), found)
 
     def _with_key(self, rows: RowType, found: TopicTypes) -> tuple[RowType, dict[str, Any]]:
@@ -192,10 +181,6 @@ def _is_read_from_key(kind: Type) -> bool:
 def _open(kind: Type) -> Type:
     """Return a type that takes any JSON where no record has shown a value."""
     return VARIANT if kind in (NULL, structure_of({})) else kind.with_members(_open)
-
-
-def _keys_in(found: TopicTypes) -> list[bytes]:
-    return [record.key for record in found.sample if record.key]
 
 
 def _is_keyless(found: TopicTypes) -> bool:

@@ -21,13 +21,13 @@ from pabal.records import Record
 from pabal.rows.changes import Headers
 from pabal.rows.layout import TYPES
 from pabal.rows.registry_formats import Part
+from pabal.rows.topic_spelling import Spelling
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.tables.copied_headers import copied_headers
 from pabal.tables.copied_parts import kept_parts
 from pabal.tables.encoding import encoded, types_header
 from pabal.tables.exports import refuse_export
 from pabal.tables.key_format import KeyFormat
-from pabal.tables.key_spelling import Spelling
 from pabal.tables.row import Row
 from pabal.tables.topic_schemas import Registry, TopicSchemas
 

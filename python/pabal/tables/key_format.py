@@ -15,8 +15,8 @@ from pabal.descriptions import TopicDescription
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.records import Record
 from pabal.rows.json_values import from_json
+from pabal.rows.topic_spelling import Spelling, spelling_in
 from pabal.settings import PartitionerName
-from pabal.tables.key_spelling import Spelling, spelling_in
 
 _SAMPLE_COUNT = 200
 _SAMPLE_BYTES = 1 << 20

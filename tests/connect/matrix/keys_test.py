@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 import warnings
+from collections import Counter
 from contextlib import nullcontext
 from dataclasses import make_dataclass
 from random import Random
@@ -18,6 +19,7 @@ from connect.samples import QUICK_BROKERS
 from connect.sinks import targets
 from connect.waiting import wait_for
 from pabal.connect import CsvSource, JsonLinesSource
+from pabal.errors import PabalError
 from pabal.streams import col, record
 from support.seed import SEED, seeds
 
@@ -54,7 +56,7 @@ class Trial:
         self.cluster, self.worker, self.folder, self.keys = cluster, worker, folder, keys
         self.topic = cluster.create_topic(next(NAMES), partitions=partitions)
         self.names = list(keys[0])
-        self.rows, self.writers = {}, set()
+        self.rows, self.writers = {}, []
         fields = [(name, type(value)) for name, value in keys[0].items()]
         self.row_class = make_dataclass("Row", [*fields, ("n", int)])
         self._numbers = itertools.count()
@@ -64,7 +66,7 @@ class Trial:
         with warnings.catch_warnings():
             warnings.filterwarnings("ignore", ".*stays text")
             getattr(self, writer)(rows)
-        self.writers.add(writer)
+        self.writers.append(writer)
         for row in rows:
             self.rows[self.key_of(row)] = None if writer == "deletes" else row["n"]
         # Between partitions, only their timestamps order the records.
@@ -117,8 +119,10 @@ class Trial:
 
     def run(self, connector, **settings):
         self.worker.create(name := next(NAMES), connector, **settings)
-        self.worker.wait_until_caught_up(timeout=120)
-        self.worker.delete(name)
+        try:
+            self.worker.wait_until_caught_up(timeout=120)
+        finally:
+            self.worker.delete(name)
 
     def program(self, name, *kind, **options):
         program = self.cluster.streams(f"{self.topic.name}-{name}", application_server="off")
@@ -132,36 +136,41 @@ class Trial:
         assert {row["count"] for row in rows} <= {1}
         return rows
 
-    def by_program(self, caplog, name, *kind):
-        """Run a table, and deploy each remedy that it names over its stored state."""
+    def by_program(self, name, *kind):
+        """Run a table, with each argument that its refusals name."""
         options = {}
         while True:
-            caplog.clear()
-            rows = self.results(self.program(name, *kind, **options))
-            if "pass key=" in caplog.text and "key" not in options:
-                options = {"key": self.names, "time": record.timestamp}
-            elif "time=record.timestamp" in caplog.text and "time" not in options:
-                options["time"] = record.timestamp
-            else:
-                return rows
+            try:
+                return self.results(self.program(name, *kind, **options))
+            except ValueError as error:
+                if "pass key=" in str(error) and "key" not in options:
+                    options["key"] = self.names
+                elif "time=record.timestamp" in str(error) and "time" not in options:
+                    options["time"] = record.timestamp
+                else:
+                    raise
 
     def by_sink(self, caplog, kind):
         """Copy the topic, and copy it again with each remedy that the sink names."""
         name, settings = self.topic.name, {"mode": "upsert"} if kind == "delta" else {}
         # A database appends the rows of `Topic.write`, unless its sink is given the key.
-        if kind != "delta" and self.writers <= {"dicts", "csv_file", "produce"}:
+        is_bare = self.writers[0] in ("dicts", "csv_file", "produce")
+        if kind != "delta" and is_bare and {"producer", "deletes"}.isdisjoint(self.writers):
             settings["key"] = self.names
         while True:
             caplog.clear()
             (folder := self.folder / next(NAMES)).mkdir()
             target = targets.make(kind, folder, None)
-            self.run(target.config | settings, topics=[name])
-            if "set key=" in caplog.text and "key" not in settings:
-                settings["key"] = self.names
-            elif "switch back and forth" in caplog.text and name == self.topic.name:
+            try:
+                self.run(target.config | settings, topics=[name])
+            except PabalError as error:
+                if "switch back and forth" not in str(error) or name != self.topic.name:
+                    raise
                 self.cluster.create_topic(name := next(NAMES)).write(self.topic.read(latest=True))
-            else:
+                continue
+            if "set key=" not in caplog.text or "key" in settings:
                 return target.read(name)
+            settings["key"] = self.names
 
 
 WRITERS = ["dicts", "csv_file", "produce", "csv_source", "json_source", "producer"]
@@ -171,8 +180,8 @@ def check_readers(trial, caplog, sinks):
     trial.check(trial.topic.read(latest=True).values, "latest")
     trial.check(trial.topic.to_polars(latest=True).to_dicts(), "polars")
     trial.check(trial.topic.to_pandas(latest=True).to_dict("records"), "pandas")
-    trial.check(trial.by_program(caplog, "plain"), "program without a class")
-    trial.check(trial.by_program(caplog, "typed", trial.row_class), "program with a class")
+    trial.check(trial.by_program("plain"), "program without a class")
+    trial.check(trial.by_program("typed", trial.row_class), "program with a class")
     for sink in sinks:
         trial.check(trial.by_sink(caplog, sink), sink)
 
@@ -223,19 +232,20 @@ def test_a_stray_key_does_not_make_a_table_go_by_the_times_of_events(cluster, wo
     trial.fill("producer", [{"id": 9}])
     now = int(time.time() * 1000)
     rows = [{"id": 1, "n": 1, "at": now - 1000}, {"id": 1, "n": 2, "at": now - 5000}]
-    trial.topic.write(rows, key="id", time="at")
-    trial.rows[1,] = 2
-    trial.check(trial.results(trial.program("keyed", trial.row_class, key="id")), "program")
+    trial.topic.write(rows, keys=[b"1", b"1"], time="at")
+    with pytest.raises(ValueError, match=r"two spellings.*time=record\.timestamp"):
+        trial.program("keyed", trial.row_class, key="id").run(until="end")
 
 
 @pytest.mark.parametrize(
     "stray", ['{"shop":"a","id":1}', '{"id": 1,"shop":""}', '{"id":1.0,"shop":"a"}', '[1,"a"]']
 )
-def test_one_key_of_another_spelling_is_found_among_many(cluster, caplog, stray):
+def test_one_key_of_another_spelling_is_found_among_many(cluster, stray):
     topic, usual = cluster.create_topic(next(NAMES), partitions=1), ['{"id":1,"shop":"a"}'] * 20
     topic.write([{"n": 1}] * 41, keys=[*usual, stray, *usual])
-    cluster.streams(topic.name).table(topic.name, dict).head()
-    assert "two spellings" in caplog.text
+    with pytest.raises(RuntimeError, match="two spellings"):
+        cluster.streams(topic.name).table(topic.name, dict).head()
+    assert len(cluster.streams(topic.name).table(topic.name, dict, key=bytes).head()) == 2
 
 
 @pytest.mark.parametrize("key", ["id", ["id", "n"]])
@@ -256,43 +266,166 @@ def test_two_keys_that_are_one_number_are_found_in_a_long_file(cluster, tmp_path
     assert sorted(topic.read(latest=True).keys) == sorted(cells)
 
 
-def test_one_spelling_causes_no_warning(cluster, worker, tmp_path, caplog):
+def test_one_spelling_is_not_refused(cluster):
     keys = [{"id": 1.0, "shop": "a"}, {"id": 2.5, "shop": "7"}, {"id": 30.0, "shop": None}]
     topic = cluster.create_topic(next(NAMES), partitions=2)
     topic.write(keys, key=["id", "shop"])
     program = cluster.streams(topic.name, application_server="off")
     program.table(topic.name, dict).to(f"{topic.name}-copy")
     program.run(until="end")
-    assert "spellings" not in caplog.text
+    assert cluster.topic(f"{topic.name}-copy").count(latest=True) == 3
 
 
 @pytest.mark.parametrize(("key", "words"), [(None, "pass key="), ("id", "time=record.timestamp")])
-def test_a_running_program_warns_and_goes_on(cluster, worker, tmp_path, caplog, key, words):
+def test_a_running_program_stops_at_a_second_spelling(cluster, worker, tmp_path, key, words):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
     trial.fill("producer", trial.keys)
     program = trial.program("running", trial.row_class, key=key)
     program.run(until="end")
-    with program.start() as running:
+    with pytest.raises(PabalError, match=words), program.start() as running:
         trial.fill("bare_keys", trial.keys[:1])
         running.wait_until_caught_up()
-    assert words in caplog.text
     mended = trial.program("running", trial.row_class, key="id", time=record.timestamp)
     trial.check(trial.results(mended), "program")
 
 
-@pytest.mark.parametrize("key", [None, "id"])
-def test_a_stream_that_is_grouped_by_its_key_warns(cluster, worker, tmp_path, caplog, key):
-    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+def test_a_stream_that_is_grouped_by_two_spellings_needs_its_key(cluster, worker, tmp_path):
+    trial, out = Trial(cluster, worker, tmp_path, KEYS["integer"]), next(NAMES)
     for writer in ("producer", "bare_keys"):
         trial.fill(writer, trial.keys)
-    program = cluster.streams(trial.topic.name, application_server="off")
-    rows = program.stream(trial.topic.name, trial.row_class, key=key)
-    rows.map(lambda row: row, returns=trial.row_class).group_by(record.key).agg(
-        count=col("n").len()
-    ).to(out := next(NAMES))
+
+    def run(key):
+        program = cluster.streams(trial.topic.name, application_server="off")
+        rows = program.stream(trial.topic.name, trial.row_class, key=key)
+        rows.map(lambda row: row, returns=trial.row_class).group_by(record.key).agg(
+            count=col("n").len()
+        ).to(out)
+        program.run(until="end")
+
+    with pytest.raises(ValueError, match="pass key="):
+        run(None)
+    run("id")
+    assert {row["count"] for row in cluster.topic(out).read(latest=True).values} == {2}
+
+
+SPELLINGS = {
+    "bare": (["id"], lambda key: b"%d" % key["id"]),
+    "quoted": (["id"], lambda key: b'"%d"' % key["id"]),
+    "long": (["id"], lambda key: key["id"].to_bytes(8, "big")),
+    "object": (["id"], lambda key: b'{"id":%d}' % key["id"]),
+    "spaced": (["id", "shop"], lambda key: json.dumps(dict(reversed(key.items()))).encode()),
+    "array": (["id", "shop"], lambda key: b'[%d,"%s"]' % (key["id"], key["shop"].encode())),
+}
+
+
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_new_sources_and_programs_follow_the_keys_as_write_does(
+    cluster, worker, tmp_path, spelling
+):
+    names, spelled = SPELLINGS[spelling]
+    numbers = Random(SEED).sample(range(10**6), 12)
+    keys = [dict(zip(names, (number, f"s{number % 3}"), strict=False)) for number in numbers]
+    trial = Trial(cluster, worker, tmp_path, keys)
+    trial.topic.write([{}] * len(keys), keys=list(map(spelled, keys)))
+    for writer in ("csv_source", "json_source", "dicts"):
+        trial.fill(writer, keys)
+    (rows := cluster.create_topic(next(NAMES))).write(keys)
+    program = cluster.streams(rows.name, application_server="off")
+    program.stream(rows.name).group_by(*names).agg(n=col("id").len()).to(trial.topic.name)
     program.run(until="end")
-    counts = {row["count"] for row in cluster.topic(out).read(latest=True).values}
-    assert (counts, "pass key=" in caplog.text) == (({2}, False) if key else ({1}, True))
+    places = Counter((one.key, one.partition) for one in stored(cluster, trial.topic))
+    assert (sorted(key for key, _ in places), {*places.values()}) == (
+        sorted(map(spelled, keys)),
+        {5},
+    )
+
+
+def stored(cluster, topic):
+    with cluster.consumer() as consumer:
+        consumer.assign([(topic.name, index) for index in range(topic.partitions)])
+        consumer.seek_to_beginning()
+        return list(consumer.read())
+
+
+@pytest.mark.parametrize(("first", "kept"), [([], b'{"id":%d}'), ([b"0"], b"%d")])
+def test_a_source_keeps_its_spelling(cluster, worker, tmp_path, first, kept):
+    topic, path = cluster.create_topic(next(NAMES), partitions=1), tmp_path / "ids.csv"
+    topic.write([{}] * len(first), keys=first)
+    path.write_text("id,n\n1,1\n")
+    worker.create(topic.name, CsvSource(path, topic.name, key=["id"]))
+    worker.wait_until_caught_up(timeout=120)
+    topic.write([{}] * 300, keys=[b'{"id": 9}'] * 300)
+    worker.restart(topic.name)
+    path.write_text("id,n\n1,1\n2,2\n")
+    worker.wait_until_caught_up(timeout=120)
+    worker.delete(topic.name)
+    assert [one.key for one in stored(cluster, topic) if b'"n"' in one.value] == [
+        kept % 1,
+        kept % 2,
+    ]
+
+
+@pytest.mark.parametrize(("first", "kept"), [([], b"%d"), ([b'{"id":0}'], b'{"id":%d}')])
+def test_a_program_keeps_its_spelling(cluster, first, kept):
+    rows, topic = (cluster.create_topic(next(NAMES), partitions=1) for _ in range(2))
+    topic.write([{}] * len(first), keys=first)
+    for number in (1, 2):
+        rows.write({"id": number})
+        program = cluster.streams(rows.name, application_server="off")
+        program.stream(rows.name).group_by("id").agg(n=col("id").len()).to(topic.name)
+        program.run(until="end")
+        topic.write([{}] * 300, keys=[b'{"id": 9}'] * 300)
+    assert [one.key for one in stored(cluster, topic) if b'"n"' in one.value] == [
+        kept % 1,
+        kept % 2,
+    ]
+
+
+@pytest.mark.parametrize("later", [b'{"id":1}', b"1", b'{"id": 1}', b'{"customer":1}'])
+def test_a_join_with_an_empty_topic_matches_or_stops(cluster, later):
+    left, right = (cluster.create_topic(next(NAMES), partitions=1) for _ in range(2))
+    left.write([{"a": 1}], keys=[b'{"id":1}'])
+    program = cluster.streams(left.name, application_server="off")
+    kinds = (make_dataclass("Row", [(name, int)]) for name in "ab")
+    first, second = map(program.table, (left.name, right.name), kinds)
+    first.join(second).to(out := next(NAMES))
+    matches = later == b'{"id":1}'
+    outcome = nullcontext() if matches else pytest.raises(PabalError, match="with key=")
+    with outcome, program.start() as running:
+        right.write([{"b": 2}], keys=[later])
+        running.wait_until_caught_up()
+    assert cluster.topic(out).count(latest=True) == matches
+
+
+@pytest.mark.parametrize(("later", "matches"), [(b"7.0", True), (b"7", False)])
+def test_a_join_on_reals_with_an_empty_topic_matches_or_stops(cluster, later, matches):
+    left, right = (cluster.create_topic(next(NAMES), partitions=1) for _ in range(2))
+    program = cluster.streams(left.name, application_server="off")
+    sizes = program.table(right.name, make_dataclass("Size", [("b", int)]))
+    rows = program.stream(left.name, make_dataclass("Row", [("size", float)]))
+    rows.join(sizes, left_on="size").to(out := next(NAMES))
+    outcome = nullcontext() if matches else pytest.raises(PabalError, match="with key=")
+    with outcome, program.start() as running:
+        right.write([{"b": 2}], keys=[later])
+        running.wait_until_caught_up()
+        left.write({"size": 7.0})
+        running.wait_until_caught_up()
+    assert cluster.topic(out).count() == matches
+
+
+def test_a_sink_stops_rather_than_write_an_overtaken_row(cluster, worker, tmp_path):
+    topic, now = cluster.create_topic(next(NAMES), partitions=2), int(time.time() * 1000)
+    for n, (partition, key) in enumerate([(0, b'{"id":1}'), (1, b"1"), (0, b'{"id":1}')]):
+        row = {"id": 1, "n": n, "at": now + n - 10}
+        topic.write([row], keys=[key], time="at", partition=partition)
+    target = targets.make("sqlite", tmp_path, None)
+    worker.create(topic.name, target.config | {"key": ["id"]}, topics=[topic.name])
+    for _ in range(2):
+        with pytest.raises(PabalError, match="switch back and forth between spellings"):
+            worker.wait_until_caught_up(timeout=120)
+        assert [row["n"] for row in target.read(topic.name)] == [2]
+        worker.restart(topic.name)
+    worker.delete(topic.name)
 
 
 @pytest.mark.filterwarnings("ignore:.*stays text")

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal.connect.source_items import Offset, SourceBatch
+from pabal.rows.topic_spelling import Spelling
 
 __all__ = ["ALL_ROWS", "Item", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 
@@ -93,6 +94,10 @@ class TableTopics:
     def is_empty(self, topic: str) -> bool:
         """Return whether nothing was ever sent to a topic."""
         return True
+
+    def spelling(self, topic: str, names: Sequence[str]) -> Spelling | None:
+        """Return how a topic's keys with these fields are spelled, if a source can follow that."""
+        return None
 
     def is_whole(self, topic: str) -> bool:
         """Return whether retention has deleted none of a topic's records."""

@@ -1,6 +1,7 @@
 """`CsvSource` and `JsonLinesSource`: the rows of a file, or of the files in a folder.
 
-The offset has the `Progress` of each file by its name, and the types of the topic's columns.
+The offset has the `Progress` of each file by its name, and the types of the topic's columns. It
+has a spelling too if the topic's keys had another one than the source's own.
 """
 
 from __future__ import annotations
@@ -35,11 +36,16 @@ from pabal.rows import changes
 from pabal.rows.announced_columns import Announcement
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, check_types, written
+from pabal.rows.followed_keys import restored_spelling, stored_spelling
+from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import KEY
+from pabal.rows.topic_spelling import Spelling
 from pabal.rows.type_names import widened
 
 FilesOffset = dict[str, Any]
 _Items = Iterator[SourceItem[FilesOffset]]
 
+_FIELDS = {"files", "columns"}
 _MAX_FILES = 2000  # The offset has to fit into a record.
 _GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
 _RETRY_SECONDS = 30.0
@@ -177,7 +183,7 @@ class _FileSource(PollingSource[FilesOffset]):
 
     def read(self, offset: FilesOffset | None) -> _Items:
         self._offset = offset or {"files": {}, "columns": {}}
-        if not isinstance(self._offset, dict) or self._offset.keys() != {"files", "columns"}:
+        if not isinstance(self._offset, dict) or self._offset.keys() - {"spelling"} != _FIELDS:
             raise ConfigError(f"invalid offset {offset!r}: expected the fields files and columns")
         started_at = monotonic()
         folder, wanted = self._listing()
@@ -364,8 +370,24 @@ class _FileSource(PollingSource[FilesOffset]):
             record = SourceRecord(self.topic, data, offset=None)
             self.context.reject(record, f"{name}, line {line}: {reason}")
         headers = {changes.COLUMNS: changes.encode_columns(types)}
+        if keys and (spelling := self._spelling(keys[0], is_first=not known)):
+            keys = [_respelled(keys[0], spelling)]
+            if spelling.form in ("bare", "array"):  # Such keys do not name their fields.
+                headers[KEY] = to_json(dict.fromkeys(spelling.names)).encode()
         offset = self._store(name, progress)
         yield SourceBatch(self.topic, values, *keys, offset=offset, headers=headers)
+
+    def _spelling(self, keys: list[bytes], *, is_first: bool) -> Spelling | None:
+        """Return the spelling that the topic had before the first rows, unless it is their own."""
+        found = self.context._topics.spelling(self.topic, self._key) if is_first else None
+        if found and _respelled(keys, found) != keys:
+            self._offset = {**self._offset, "spelling": stored_spelling(found)}
+        stored = self._offset.get("spelling")
+        return restored_spelling(stored) if stored else None
+
+
+def _respelled(keys: list[bytes], spelling: Spelling) -> list[bytes]:
+    return [spelling.bytes_of(from_json(key)) or b"" for key in keys]
 
 
 def _shown(name: str) -> str:

@@ -16,6 +16,8 @@ from pabal.connect.repair.table_topics import Origin, Replacement, SnapshotReque
 from pabal.connect.tasks.pipeline import Pipeline
 from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord
+from pabal.rows.followed_keys import topic_spelling
+from pabal.rows.topic_spelling import Spelling
 
 __all__ = ["LiveTopics"]
 
@@ -68,6 +70,10 @@ class LiveTopics(TableTopics):
 
     def is_empty(self, topic: str) -> bool:
         return not any(self._offsets(topic, "latest"))
+
+    def spelling(self, topic: str, names: Sequence[str]) -> Spelling | None:
+        # Transforms may change the topic and the key, and a converter spells keys itself.
+        return topic_spelling(self._clients, topic, names) if self.pipeline.is_empty else None
 
     def is_whole(self, topic: str) -> bool:
         return not any(self._offsets(topic, "earliest"))

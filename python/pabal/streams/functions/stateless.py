@@ -211,12 +211,14 @@ def serializer_call(serializer: Serializer, rows: RowType, topic: str) -> Call:
     return Call(signature.label, result, rows.schema, (), lambda: runner)
 
 
-def key_serializer_call(serializer: Serializer, key: Schema, topic: str) -> Call:
+def key_serializer_call(
+    serializer: Serializer, key: Schema, topic: str, *, takes_dict: bool = False
+) -> Call:
     """The function with which a sink writes keys that have these columns."""
     label = Signature("key_serializer", serializer).label
     message_type = getattr(serializer, "message_type", None)
     first, *others = key
-    takes_dict = others or message_type or has_record_schema(serializer)
+    takes_dict = bool(takes_dict or others or message_type or has_record_schema(serializer))
 
     def serialize(row: dict[str, Any]) -> bytes | None:
         value = row if takes_dict else row[first.name]

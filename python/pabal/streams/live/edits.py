@@ -10,6 +10,7 @@ from datetime import timedelta
 from pabal import _core
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.rows import changes
+from pabal.rows.topic_spelling import Spelling
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic, Version
 from pabal.streams.sources import Inferred
@@ -25,6 +26,7 @@ class Defined:
     digests: Sequence[str]
     warnings: Sequence[str]
     inferred: Mapping[str, Inferred]  # By topic.
+    spellings: Mapping[str, Spelling]  # See `output_keys`.
     new_names: Sequence[str] = ()  # See `state_names`.
     joins_by_key: Sequence[str] = ()  # See `earlier_joins`.
 

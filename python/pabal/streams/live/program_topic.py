@@ -23,6 +23,8 @@ from pabal.rows.arrow_names import spelling_of, type_spelled
 from pabal.streams.changes import FieldHistory, StoreDescription
 from pabal.streams.live.clients import Clients
 from pabal.streams.sources import Inferred
+from pabal.rows.followed_keys import restored_spelling, stored_spelling
+from pabal.rows.topic_spelling import Spelling
 
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
@@ -91,6 +93,16 @@ class ProgramTopic:
         return (self._entries.get("joins") or {}).get("by_key")
 
     @property
+    def is_new(self) -> bool:
+        """Whether no start has been completed. Releases that listed no version listed no joins."""
+        return self.version is None and (not self._entries or self.joins_by_key is not None)
+
+    @property
+    def spellings(self) -> dict[str, Spelling]:
+        """See `output_keys`."""
+        return {topic: restored_spelling(one) for topic, one in self._listed("spelling").items()}
+
+    @property
     def outputs(self) -> dict[str, Output]:
         """The topics to which any version has written a table."""
         listed = self._listed("output").items()
@@ -118,6 +130,11 @@ class ProgramTopic:
             f"rows/{topic}": {"topic_id": topic_id, "type": spelling_of(kind), "key": list(key)}
             for topic, (topic_id, kind, key) in inferred.items()
         }
+        self._write(entries, self._clients.timeout)
+
+    def set_spellings(self, spellings: Mapping[str, Spelling]) -> None:
+        """List the spellings of keys that some outputs follow."""
+        entries = {f"spelling/{topic}": stored_spelling(one) for topic, one in spellings.items()}
         self._write(entries, self._clients.timeout)
 
     def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:

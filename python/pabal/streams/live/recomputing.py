@@ -110,6 +110,7 @@ class Recomputation:
         for warning in (*self._defined.warnings, *self._edit.warnings):
             _log.warning("%s: %s", self._id, warning)
         self._listing.set_inferred(self._defined.inferred)
+        self._listing.set_spellings(self._defined.spellings)
         self._listing.set_version(self._edit.version(is_recomputed=not self._is_put_off), outputs)
 
     def _look(self) -> None:

@@ -16,7 +16,7 @@ from pabal._base.json_writing import to_json
 from pabal._base.key_bytes import key_bytes, key_data, whole_number
 from pabal.records import Record
 from pabal.rows.json_values import from_json
-from pabal.search.declarations import layout_if_valid
+from pabal.rows.layout import layout_of
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _STRINGS = re.compile(r'"(?:[^"\\]|\\.)*"')
@@ -92,10 +92,16 @@ def spelling_in(records: Sequence[Record]) -> Spelling | None:
     if not keys:
         return None
     found = _of_binary_numbers(keys) or _of_texts(keys)
-    declared = {tuple(layout_if_valid(record).key) for record in records if record.key} - {()}
+    declared = {_declared_names(record) for record in records if record.key} - {()}
     if found and not found.names and [*map(len, declared)] == [len(found.kinds)]:
         return replace(found, names=declared.pop())
     return found
+
+
+def _declared_names(record: Record) -> tuple[str, ...]:
+    with suppress(ValueError):
+        return tuple(layout_of(record.headers).key)
+    return ()
 
 
 def _of_binary_numbers(keys: set[bytes]) -> Spelling | None:
