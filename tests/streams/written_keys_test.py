@@ -11,6 +11,7 @@ import polars as pl
 import pytest
 
 import pabal
+from pabal.errors import PabalError
 from streams.live import BROKERS
 
 NOON = datetime(2026, 1, 31, 12, 0, 0, 500_000)
@@ -83,7 +84,9 @@ def test_declared_keys_may_be_written_after_the_start(program, topics, value):
     assert sorted(row["price"] for row in out.read().values) == [5, 6]
 
 
-def test_a_join_asks_for_the_key_of_an_empty_topic_of_times(program, topics, caplog):
-    (prices, sales, _), row = topics, class_of({"at": NOON})
-    program.stream(sales.name, row).join(program.table(prices.name, row), on="at").head()
-    assert "read it with key=" in caplog.text
+def test_a_join_asks_for_the_key_of_an_empty_topic_of_times(program, topics):
+    (prices, sales, out), row = topics, class_of({"at": NOON})
+    program.stream(sales.name, row).join(program.table(prices.name, row), on="at").to(out.name)
+    with pytest.raises(PabalError, match="with key="), program.start() as running:
+        prices.write({"at": NOON}, key="at")
+        running.wait_until_caught_up()

@@ -289,7 +289,7 @@ def test_every_reader_finds_each_key_that_write_takes(topic: Topic) -> None:
 def test_a_program_finds_each_key_that_write_takes(cluster: Cluster, topic: Topic) -> None:
     topic.write(rows := [{"n": n} for n in range(len(KEYS))], keys=KEYS)
     program = cluster.streams(topic.name)
-    program.table(topic.name, name="rows")
+    program.table(topic.name, name="rows", key=bytes)
     with program.start() as running:
         running.wait_until_caught_up()
         assert [running.table("rows").get(key) for key in KEYS] == rows

@@ -137,6 +137,7 @@ def test_latest_and_limits_agree_with_a_model(wide: Topic, tmp_path: Path) -> No
             {"k": draw.randrange(90), "at": 10**12 + 4 * draw.randrange(999) + partition}
             for _ in range(150)
         ]
+        rows.sort(key=lambda row: row["at"])  # Otherwise nothing orders the partitions.
         wide.write(rows, key="k", time="at", partition=partition)
         last |= {(row["k"], partition): row["at"] for row in rows}
     wide.write([None] * 9, keys=range(9), partition=1)
