@@ -52,7 +52,7 @@ from pabal._base.properties import (
     topic_properties,
     with_retention,
 )
-from pabal._client.client_config import bootstrap_text
+from pabal._client.client_config import SECURITY, bootstrap_text
 from pabal._requests import Client
 from pabal.acls import Acl, AclFilter
 from pabal.descriptions import (
@@ -1485,6 +1485,12 @@ class Admin:
 def client_of(admin: Admin) -> Client:
     """Return the client behind ``admin``, for those parts of pabal that need further requests."""
     return admin._client
+
+
+def connection_of(admin: Admin) -> dict[str, Any]:
+    """Return the address and the login of ``admin``, as the arguments of any other client."""
+    shared = admin._given.keys() & {"bootstrap_servers", "client_id", *SECURITY}
+    return {name: admin._given[name] for name in shared}
 
 
 def _resource(resource: str, name: TopicName | GroupName | BrokerId) -> tuple[str, str]:

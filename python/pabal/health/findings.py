@@ -6,11 +6,10 @@ from collections.abc import Iterable, Iterator
 from datetime import timedelta
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._base.plurals import counted
-from pabal._client.client_config import SECURITY
+from pabal.admin import Admin, connection_of
 from pabal.balancing.throttles import LISTS
 from pabal.descriptions import LogDir, TopicPartition
 from pabal.display import size_text
@@ -25,9 +24,6 @@ from pabal.health.reader_findings import of_groups, of_transactions
 from pabal.health.replica_findings import of_leaderless, of_replicas
 from pabal.health.settings import Settings, read_settings
 from pabal.health.transactions import Transactions, read_transactions
-
-if TYPE_CHECKING:
-    from pabal.admin import Admin
 
 __all__ = ["Finding", "check_cluster", "findings_of"]
 
@@ -50,15 +46,13 @@ def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
     groups, before = read_groups(admin, layout, timeout), inf
     while 0 < groups.ageless < before and not groups.silent and real_time.time_until(deadline):
         groups, before = read_groups(admin, layout, timeout, groups), groups.ageless
-    shared = admin._given.keys() & {"bootstrap_servers", "client_id", *SECURITY}
-    connection = {name: admin._given[name] for name in shared}
     return findings_of(
         layout,
         groups=groups,
         disks=read_disks(admin, layout, timeout),
         settings=read_settings(admin, layout, timeout),
         transactions=read_transactions(admin, layout, timeout),
-        others=check_connectors(connection, layout.topics, timeout),
+        others=check_connectors(connection_of(admin), layout.topics, timeout),
     )
 
 
