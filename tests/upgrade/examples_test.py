@@ -43,7 +43,7 @@ def changed_documents():
         path = ROOT / name
         today = code_of(name, path.read_text("utf-8")) if path.exists() else []
         if name in BROKEN:
-            yield pytest.param(name, marks=pytest.mark.xfail(reason="see CHANGELOG.md"))
+            yield pytest.param(name, marks=pytest.mark.xfail(run=False, reason="see CHANGELOG.md"))
         elif not set(code_of(name, released(name))) <= set(today):
             yield name
 
