@@ -87,6 +87,7 @@ def test_advice_uses_the_partitions_that_a_function_fills():
         POLARS.group_by("tenant").len(),
         PANDAS.tenant.value_counts(normalize=True),
         PANDAS.tenant.value_counts().reset_index(),
+        PANDAS.tenant.value_counts().reset_index()[["count", "tenant"]],
         PANDAS.tenant.value_counts().to_frame(),
         PANDAS.groupby("tenant", as_index=False).size(),
         pd.Series(Counter(KEYS)),
@@ -105,12 +106,27 @@ def test_counts_and_shares_are_not_keys(counts):
         PANDAS.groupby("tenant").cents.count(),
         PANDAS.groupby("tenant").agg(orders=("cents", "count")),
         POLARS.group_by("tenant").agg(orders=pl.len()),
+        PANDAS.rename(columns={"cents": "order_id"}).groupby("tenant").order_id.count(),
         Counter(KEYS).most_common(),
     ],
 )
 def test_numbers_that_may_be_counts_or_keys_are_refused(counts):
     with pytest.raises(ValueError, match="for counts, "):
         explore.spread(counts, 6)
+
+
+@pytest.mark.parametrize(("index", "first"), [("id", 1), ("order_id", 10**7), ("order_id", -3)])
+def test_a_column_of_ids_under_an_index_has_keys(index, first):
+    frame = pd.DataFrame({index: range(1000), "customer_id": PANDAS.cents + first}).set_index(index)
+    expected = explore.spread(frame.customer_id.tolist(), 6).counts
+    assert explore.spread(frame.customer_id, 6).counts == expected
+    assert explore.spread(frame, 6).counts == expected
+
+
+@pytest.mark.parametrize("counts", [{"a": 5, "b": 1}, pd.Series(["a", "a", "b"]).value_counts()])
+def test_weights_do_not_turn_counts_into_keys(counts):
+    with pytest.raises(TypeError, match="counted keys take no weight"):
+        explore.spread(counts, 6, weight=[1, 2])
 
 
 def test_weights_decide_the_load():

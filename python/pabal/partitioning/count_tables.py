@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from numbers import Integral, Real
@@ -18,6 +19,9 @@ __all__ = ["counts_in"]
 RECORDS_OF_SHARES = 1_000_000
 # What pandas, Polars, Arrow and DuckDB call the column that they have counted.
 _COUNT_NAMES = ("count", "len", "size", "proportion", "count_all", "count_star()")
+_LIKE_A_KEY = re.compile(r"(?i:(^|[_ ])(id|key|no|number|code)$)|[a-z](Id|ID|Key)$")
+_ROW_LABELS = ("id", "index", "row", "rowid", "row_id", "rownames")
+_MOST_GROUPED_ROWS = 10**9  # No frame in memory has more.
 
 
 def counts_in(data: Any, key: Sequence[str] = ()) -> list[tuple[Any, int]] | None:
@@ -73,11 +77,23 @@ def _has_counts(series: Any) -> bool:
         return bool(series.dtype.kind != "f" or index.dtype.kind != "M")
     if index.dtype.kind == "M":
         return False  # A column of a time series.
+    if _is_key_column(series):
+        return False
     raise ValueError(
         f"the numbers in {series.name!r} may be keys, or the counts of each "
         f"{' and '.join(map(str, index.names))}: for counts, pass its .to_dict(), and for keys, "
         "its .to_numpy()"
     )
+
+
+def _is_key_column(series: Any) -> bool:
+    """A name does not settle it: ``groupby("shop_id").order_id.count()`` has that of a key too."""
+    if (series < 0).any():
+        return True
+    if not _LIKE_A_KEY.search(str(series.name)):
+        return False
+    is_by_row = str(series.index.name).lower() in _ROW_LABELS
+    return bool(is_by_row or series.astype(float).sum() > _MOST_GROUPED_ROWS)
 
 
 def _of_frame(frame: Any, key: Sequence[str]) -> tuple[list[Any], list[Any]] | None:
@@ -86,7 +102,8 @@ def _of_frame(frame: Any, key: Sequence[str]) -> tuple[list[Any], list[Any]] | N
     names = list(getattr(frame, "column_names", frame.columns))
     if not names[1:] or not len(frame):
         return None
-    *others, last = names
+    # A query may also select the count first. A "size" there is more likely a part of the key.
+    *others, last = sorted(names, key=lambda name: name in _COUNT_NAMES and name != "size")
     is_named = last in _COUNT_NAMES or last == 0  # reset_index() leaves a size without a name.
     if key and not (is_named and set(key) == set(others)):
         return None

@@ -18,7 +18,7 @@ from pabal.partitioning.topic_counts import BYTES, LIMIT, tally_of_topic
 from pabal.serializers import Format, Serializer
 from pabal.tables.scan import Scan
 
-__all__ = ["Key", "Weight", "tally_of"]
+__all__ = ["Key", "Weight", "listed_weights", "tally_of"]
 
 Key = str | Sequence[str] | None
 Weight = str | Iterable[float] | None
@@ -75,24 +75,31 @@ def _check_keys(data: object, weight: Weight) -> None:
             f"weight names the column {weight!r}, so pass rows and their key=; with a list of "
             "keys, weight takes a number for each"
         )
+    if weight is not None and counts_in(data) is not None:
+        raise TypeError("counted keys take no weight: multiply each count by its key's weight")
     if isinstance(data, Mapping):
         raise TypeError(
-            "a dict has the number of records for each key, and takes no weight; "
-            "for a dict of columns, name one as key="
+            "a dict has the number of records for each key; for a dict of columns, name one as key="
         )
 
 
-def _weighted(found: Tally, given: Iterable[float]) -> Tally:
-    sends = found.sends()
+def listed_weights(given: Iterable[float], count: int, *, is_topic: bool) -> list[float]:
+    """Return the weights of ``count`` records. A missing one counts as 0."""
     weights = [0 if one is None else one for one in column_items(given, "weight")]
-    if found.origin or len(weights) != len(sends.rows):
+    if is_topic or len(weights) != count:
         raise ValueError(
-            f"weight must name a column, or have a number for each of the {len(sends.rows):,} "
+            f"weight must name a column, or have a number for each of the {count:,} "
             f"keys in a list; it has {len(weights):,}"
         )
     are_numbers = all(issubclass(kind, Real) for kind in set(map(type, weights)))
     if not are_numbers or not all(0 <= one < math.inf for one in weights):
         raise ValueError("each weight must be a number of 0 or more")
+    return weights
+
+
+def _weighted(found: Tally, given: Iterable[float]) -> Tally:
+    sends = found.sends()
+    weights = listed_weights(given, len(sends.rows), is_topic=found.origin is not None)
     each = {**sends.measures, "weight": weights}
     return replace(
         found,
