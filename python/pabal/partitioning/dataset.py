@@ -53,6 +53,7 @@ class Dataset:
     notes: list[str] = field(default_factory=list)
     unusable: dict[str, str] = field(default_factory=dict)  # Columns, each with the reason.
     live: Live | None = None
+    weights: Any = None  # Of each row, if the rows do not count alike.
 
     def __len__(self) -> int:
         return len(self.frame)

@@ -17,7 +17,7 @@ from pabal.tables.chunks import Recipe
 from pabal.tables.frame_keys import key_column
 from pabal.tables.scan import Scan
 
-__all__ = ["tally_of_rows"]
+__all__ = ["numbers_of", "tally_of_rows"]
 
 
 def tally_of_rows(
@@ -50,7 +50,7 @@ def tally_of_rows(
     (batch,) = (table.append_column("\0", [live.homes]) if live else table).to_batches()
     distinct, codes = distinct_rows(batch)
     serialized = key_column(distinct, recipe).to_pylist()
-    each = {use: _numbers(rows, name, use) for use, name in measured.items()}
+    each = {use: numbers_of(rows, name, use) for use, name in measured.items()}
     if BYTES in measured.values() and BYTES not in rows.sample.column_names:
         lengths = np.array([len(key or b"") for key in serialized])[codes]
         each |= {use: each[use] + lengths for use, name in measured.items() if name == BYTES}
@@ -94,8 +94,8 @@ def _originals(batch: Any) -> list[Any]:
     return list(batch.to_pylist() if batch.num_columns > 1 else batch[0].to_pylist())
 
 
-def _numbers(rows: Dataset, name: str, use: str) -> Any:
-    """Returns the number of each row. A missing one counts as 0."""
+def numbers_of(rows: Dataset, name: str, use: str) -> Any:
+    """Return the number of each row. A missing one counts as 0."""
     if name == BYTES and name not in rows.sample.column_names:
         return rows.sizes().astype(np.int64)
     rows.check(name, f"the {use}")

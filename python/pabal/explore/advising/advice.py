@@ -17,7 +17,7 @@ from pabal.display import html_table, text_table
 from pabal.explore.advising.results import Chart, HotKey, Option, Replay, key_name, wait_text
 from pabal.explore.controls import Controls
 from pabal.partitioning.key_drawing import draw_keys
-from pabal.partitioning.key_sources import Key
+from pabal.partitioning.key_sources import Key, Weight
 from pabal.partitioning.reports import saved_as
 from pabal.partitioning.svg import escaped, in_page
 from pabal.serializers import Format, Serializer
@@ -38,6 +38,7 @@ def advise(
     keys: str | Iterable[str | Sequence[str]] | None = None,
     *,
     key: Key = None,
+    weight: Weight = None,
     time: str | Sequence[str] | None = None,
     rate: float | None = None,
     work: Duration = "10ms",
@@ -66,13 +67,15 @@ def advise(
         plausible columns. The present key of a topic is always tried.
     key : str or list of str, optional
         Instead of ``keys``: the one key to try.
+    weight : str or iterable of float, optional
+        As for `spread`. A record's work is ``work`` times its weight, relative to the mean.
     time : str or list of str, optional
         The column that tells when each record arrives, or those of a date and a time of day. By
         default, the only column of times, or the timestamps of a topic.
     rate : float, optional
         Instead of ``time``: the records per second, which are drawn from the rows at random.
     work : str, timedelta or float
-        How long a consumer takes for one record.
+        How long a consumer takes for one record, on average.
     max_wait : str, timedelta or float, optional
         The goal for the time from a record's arrival to the end of its work. By default one
         second, or 50 times ``work`` if that is longer.
@@ -132,7 +135,9 @@ def advise(
     )
     counts = inquiry.counts_of(partitions)
     rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
-    rows, is_encoded = inquiry.data_of(data, options, keys, key_serializer, topic_name(topic))
+    rows, is_encoded = inquiry.data_of(
+        data, options, keys, weight, key_serializer, topic_name(topic)
+    )
     if is_encoded:
         keys, key_serializer = ["key"], None
     time = None if time is None else key_columns.columns_of(time, rows, "the time")

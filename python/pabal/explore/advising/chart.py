@@ -48,7 +48,7 @@ def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float 
         moved(y + 40, *load.draw("Average load of the busiest partition, after growth")),
         moved(y + 40, *late.draw("Late records, after the growth")),
         moved(y + 255, *_load(loads, (edges[1] - edges[0]) / SECOND)),
-        moved(y + 410, *_lag(lags, moments)),
+        moved(y + 410, *_lag(lags, moments, "" if model.weights is None else "average ")),
     ]
     return Chart(title, document(_WIDTH, y + 505, f"{title}: {summary}", parts))
 
@@ -171,9 +171,9 @@ def _load(loads: Any, step_seconds: float) -> Iterator[str]:
         yield caption(_LEFT - 6, round((row + 0.5) * height + 3), row * sharing, text_anchor="end")
 
 
-def _lag(lags: Any, moments: list[str]) -> Iterator[str]:
+def _lag(lags: Any, moments: list[str], kind: str) -> Iterator[str]:
     most, width = max(1, lags.max()), (_RIGHT - _LEFT) / _STEPS
-    yield label(_LEFT, -10, "Highest lag of a partition, in records", 12, font_weight=600)
+    yield label(_LEFT, -10, f"Highest lag of a partition, in {kind}records", 12, font_weight=600)
     yield box(_LEFT, 0, _RIGHT - _LEFT, _LAG_HEIGHT, INK, 0.045, rx=0)
     tops = [
         (_LEFT + (step + side) * width, _LAG_HEIGHT * (1 - lag / most))

@@ -110,25 +110,29 @@ class Candidate:
 
     def hot_records(self) -> Any:
         """Return the indexes of the hottest key's records, or none if no key is hot."""
-        own, goal = self.keyed.commonest, self.forecast.future.goal
+        today = self.forecast.today
+        own, count = today.heaviest(self.keyed), len(today.times)
         if self.forecast.writer.is_sticky and not self.pick.is_enough:
-            own = max(own, self.keyed.scattered, key=len)
-        total = len(self.keyed.hashes) * goal.key_growth
-        return own if is_hot_key(len(own), total, self.pick.partitions) else own[:0]
+            own = max(own, self.keyed.scattered, key=today.share_of)
+        load, total = round(today.share_of(own) * count), count * today.goal.key_growth
+        return own if is_hot_key(load, total, self.pick.partitions) else own[:0]
 
     @cached_property
     def _allowed(self) -> list[int]:
         """The numbers up to the ceiling, or up to one that gives each key its own partition."""
-        sample = self.hashes[sampled(len(self.hashes))]
-        keys, weights = np.unique(sample, return_counts=True)
-        counts, lowest = [count for count in self.counts if count >= self.fewest], len(sample)
+        future, sample = self.forecast.future, sampled(len(self.hashes))
+        keys, codes = np.unique(self.hashes[sample], return_inverse=True)
+        weights = np.bincount(codes, future.works(future.goal.work)[sample])
+        counts, lowest = [count for count in self.counts if count >= self.fewest], weights.sum()
         if self.forecast.writer.function:  # It may divide a key.
             return counts
         for index, count in enumerate(counts):
             loads = np.bincount(keys % count, weights)
             lowest = min(lowest, loads.max())
             is_unlucky = loads.max() > _NO_GAIN * lowest
-            if (count >= self.ceiling and not is_unlucky) or np.count_nonzero(loads) == len(keys):
+            if (count >= self.ceiling and not is_unlucky) or np.count_nonzero(
+                loads
+            ) == np.count_nonzero(weights):
                 return counts[: index + 1]
         return counts
 
@@ -160,7 +164,7 @@ class Candidate:
             partitions=partitions,
             busy=len(today.times) / found.serial_count,
             busy_at_peak=today.together.peak_count / found.peak_count,
-            busy_on_backlog=len(today.times) / max(found.record_counts),
+            busy_on_backlog=len(today.times) / found.highest_load,
             longest_wait=(found if today.goal.key_growth > 1 else grown.queues).wait / SECOND,
             grown_wait=grown.queues.grown_wait / SECOND,
             is_enough=grown.is_enough,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pabal.explore.advising.arrivals import random_times
@@ -51,7 +51,7 @@ def forecast_of(writer: Writer, today: Model) -> Forecast:
         times, sources, copies = _overlaid_days(today.times, factor)
     else:
         return Forecast(writer, today, today)
-    future = Model(times, today.sizes[sources], today.goal, rate)
+    future = replace(today.only(sources), times=times, given_rate=rate)
     return Forecast(writer, today, future, sources, copies)
 
 

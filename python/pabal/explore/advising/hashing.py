@@ -79,7 +79,7 @@ class Writer:
         chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
         coded = pa.concat_arrays(chunks).dictionary_encode(null_encoding="encode")
         keys, rows = coded.dictionary.to_pylist(), coded.indices.to_numpy()
-        sends = Sends(rows.tolist(), self._values)
+        sends = Sends(rows.tolist(), self._values if self.function else ())
         return Tally(keys, keys, np.bincount(rows).tolist(), self.topic, lambda: sends)
 
     @cached_property
@@ -150,12 +150,21 @@ class Writer:
 
     def filling(self, columns: Columns, partitions: int) -> Filling:
         """Return which keys of the rows fill which partition."""
-        if self.function:
-            found, chosen = self._tally(columns), self._chosen(columns, partitions).tolist()
-            rows = by_row(found, partitions, self.function)
-            placed = regrouped(rows, found.sends(), chosen)
-            parts = zip(placed.keys, placed.serialized, placed.counts, strict=True)
-            return filling_of(parts, placed.partitions, placed.totals(placed.counts)[0])
+        if self.function or self.data.weights is not None:
+            found, weights = self._tally(columns), self.data.weights
+            rows, sends = (
+                by_row(found, partitions, self.function or self.partitioner),
+                found.sends(),
+            )
+            if weights is not None:
+                sends = sends._replace(measures={"weight": weights.tolist()})
+            if self.function:
+                placed = regrouped(rows, sends, self._chosen(columns, partitions).tolist())
+            else:
+                placed = regrouped(rows, sends, [rows.partitions[row] for row in sends.rows])
+            parts = zip(placed.keys, placed.serialized, placed.loads, strict=True)
+            filling = filling_of(parts, placed.partitions, placed.totals(placed.loads)[0])
+            return filling._replace(unit="" if weights is None else "weight")
         recipe = self.recipe(columns)
         chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
         keys, records = pa.chunked_array(chunks).value_counts().flatten()

@@ -24,7 +24,8 @@ from pabal.explore.advising.results import Columns, HotKey, key_name, wait_text
 from pabal.partitioning.count_tables import counts_in
 from pabal.partitioning.dataset import Dataset, dataset_of, decoded, is_text
 from pabal.partitioning.key_counts import Tally
-from pabal.partitioning.key_sources import tally_of
+from pabal.partitioning.key_sources import Weight, listed_weights, tally_of
+from pabal.partitioning.row_counts import numbers_of
 from pabal.partitioning.topic_sample import sample_of
 from pabal.rows.arrow_types import pa
 from pabal.serializers import Format, Serializer
@@ -116,7 +117,7 @@ class Inquiry:
         best = self.candidates[0]
         if self.writer.function or not len(own := best.hot_records()):
             return None
-        keyed, share = best.keyed, len(own) / len(self.model.times)
+        keyed, share = best.keyed, self.model.share_of(own)
         key = self.writer.key_at(keyed.columns, own[0])
         # Parts of a quarter of a partition's load can meet in one partition without harm.
         filled = min(share * max(best.pick.partitions, self.model.consumers), _COUNTS[-1])
@@ -152,7 +153,8 @@ class Inquiry:
 def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[int]) -> Inquiry:
     """Try the keys with these numbers of partitions, or with the usual ones."""
     data, live = writer.data, writer.data.live
-    model = Model(writer.arrivals.times, writer.arrivals.ordered(data.sizes()), goal)
+    weights = None if data.weights is None else _relative(writer.arrivals.ordered(data.weights))
+    model = Model(writer.arrivals.times, writer.arrivals.ordered(data.sizes()), goal, None, weights)
     ordered = None if order is None else columns_of(order, data, "the order")
     present = (live.key,) if live else None
     if keys is None:
@@ -188,10 +190,17 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
     return Inquiry(writer, model, ordered, ranked, notes + spelling_notes(data, listed), keyless)
 
 
+def _relative(weights: Any) -> Any:
+    if not weights.any():
+        raise ValueError("all weights are 0 or missing: name another column as weight=")
+    return weights / weights.mean()
+
+
 def data_of(
     given: object,
     options: Any,
     keys: object,
+    weight: Weight,
     key_serializer: Serializer | Format | None,
     topic: str,
 ) -> tuple[Dataset, bool]:
@@ -199,8 +208,9 @@ def data_of(
     if isinstance(given, Iterator) and not isinstance(given, IOBase) and not is_frame(given):
         given = list(given)
     named = _names_in(keys)
-    if _is_counted(given, named) or (keys is None and _has_only_keys(given)):
-        found = tally_of(given, named or None, None, key_serializer, topic)
+    is_counted = (weight is None or not is_frame(given)) and _is_counted(given, named)
+    if is_counted or (keys is None and _has_only_keys(given)):
+        found = tally_of(given, named or None, weight, key_serializer, topic)
         return _of_keys(found), True
     if isinstance(given, Topic):
         for name in options.keys() - set(_TOPIC_OPTIONS):
@@ -212,6 +222,10 @@ def data_of(
         data = dataset_of(given, options, _names_in(keys))
     if not len(data):
         raise ValueError(" ".join(["the data has no rows to advise on.", *data.notes]))
+    if isinstance(weight, str):
+        data.weights = numbers_of(data, weight, "weight")
+    elif weight is not None:
+        data.weights = np.array(listed_weights(weight, len(data), is_topic=bool(data.live)), float)
     return data, False
 
 
@@ -233,7 +247,9 @@ def _of_keys(found: Tally) -> Dataset:
         raise ValueError("the data has no keys to advise on")
     keys = pa.array(list(map(key_bytes, found.serialized)), pa.large_binary())
     notes = ["The data has only keys, so the size of a record is that of its key."]
-    return Dataset(pa.table({"key": keys.take(pa.array(found.sends().rows))}), notes)
+    sends = found.sends()
+    weights = np.array(sends.measures["weight"], float) if found.unit else None
+    return Dataset(pa.table({"key": keys.take(pa.array(sends.rows))}), notes, weights=weights)
 
 
 def _names_in(keys: object) -> list[str]:

@@ -1,18 +1,19 @@
 """A consumer group as a queue for each partition. Times are whole microseconds.
 
-Each partition has one consumer, which takes the same time for each record. Multiplying the records
-of each key is the same as multiplying the work.
+Each partition has one consumer, which takes the same time for each record unless records have
+weights. Multiplying the records of each key is the same as multiplying the work.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._base.libraries import library
 from pabal.explore.advising.results import Columns
+from pabal.explore.advising.weighted_queues import WeightedQueues
 
 np = library("numpy", "numpy pyarrow")
 
@@ -63,14 +64,15 @@ class Keyed:
 
 
 class _Outcome(NamedTuple):
-    """The core's ``QueueOutcome``."""
+    """The core's ``QueueOutcome``, and then the load of the busiest partition."""
 
     record_counts: list[int]
     size_bytes: list[int]
     grown_wait: int  # The longest wait with the work that is tried.
     wait: int  # The longest wait with today's work.
-    peak_count: int
-    serial_count: int
+    peak_count: float  # From here on, each record counts with its weight.
+    serial_count: float
+    highest_load: float = 0
 
 
 class Judgement(NamedTuple):
@@ -90,6 +92,7 @@ class Model:
     sizes: Any
     goal: Goal
     given_rate: float | None = None
+    weights: Any = None  # The work of each record as a multiple of the goal's, if they differ.
 
     @property
     def span(self) -> int:
@@ -154,12 +157,33 @@ class Model:
 
     def grown(self) -> Model:
         """Return the model after the growth."""
-        return Model(self.times, self.sizes, Goal(self.goal.grown_work, self.goal.max_wait, 1))
+        goal = Goal(self.goal.grown_work, self.goal.max_wait, 1)
+        return replace(self, goal=goal, given_rate=None)
 
     def only(self, chosen: Any) -> Model:
         """Return the model of some of the records."""
         times, sizes = (np.ascontiguousarray(array[chosen]) for array in (self.times, self.sizes))
-        return Model(times, sizes, self.goal)
+        weights = None if self.weights is None else self.weights[chosen]
+        return Model(times, sizes, self.goal, None, weights)
+
+    def works(self, work: int) -> Any:
+        """Return the work of each record, given that of an average one."""
+        if self.weights is None:
+            return np.broadcast_to(work, len(self.times))
+        return (self.weights * work).round().astype(np.int64)
+
+    def share_of(self, records: Any) -> float:
+        """Return the share of all work that the records with these indexes have."""
+        load = len(records) if self.weights is None else float(self.weights[records].sum())
+        return load / len(self.times)
+
+    def heaviest(self, keyed: Keyed) -> Any:
+        """Return the indexes of the records of the key with the most work."""
+        if self.weights is None or not len(keyed.commonest):
+            return keyed.commonest
+        hashes, weights = (np.delete(one, keyed.scattered) for one in (keyed.hashes, self.weights))
+        keys, codes = np.unique(hashes, return_inverse=True)
+        return np.flatnonzero(keyed.hashes == keys[np.bincount(codes, weights).argmax()])
 
     def judge(self, hashes: Any, partitions: int, work: int) -> Judgement:
         """Compare the load after the growth, and the waits with this work, with the goal."""
@@ -168,7 +192,7 @@ class Model:
         if queues.grown_wait > goal.max_wait:
             on_time = int(np.count_nonzero(waits <= goal.max_wait)) / len(waits)
         transfer = max(queues.size_bytes) * goal.growth * SECOND / goal.bandwidth
-        load = max(max(queues.record_counts) * goal.grown_work, transfer) / self.duration
+        load = max(queues.highest_load * goal.grown_work, transfer) / self.duration
         is_enough = load <= 1 - goal.headroom and on_time >= goal.on_time
         return Judgement(queues, load, on_time, is_enough)
 
@@ -183,7 +207,11 @@ class Model:
             keys = np.sort(hashes[records]).astype(np.int64)
             firsts = np.flatnonzero(np.diff(keys, prepend=-1))
             shares = np.zeros(keys.shape)
-            shares.flat[firsts] = np.diff(firsts, append=keys.size) / keys.shape[1]
+            sums = np.diff(firsts, append=keys.size)
+            if self.weights is not None:
+                weights = np.take_along_axis(self.weights[records], hashes[records].argsort(), 1)
+                sums = np.add.reduceat(weights.ravel(), firsts)
+            shares.flat[firsts] = sums / keys.shape[1]
             loads = np.minimum(1, shares * length * self.padded_work / time)
             peaks.append(np.quantile(loads.sum(axis=1) - loads.max(axis=1), self.goal.on_time))
         return float(max(peaks))
@@ -197,11 +225,11 @@ class Model:
     def peak(self, hashes: Any, partitions: int, work: int) -> tuple[slice, int]:
         """Return the records that arrive while the longest queue builds up, and its partition."""
         waits = self.waits(hashes, partitions, work)
-        last = int(waits.argmax())
+        last, works = int(waits.argmax()), self.works(work)
         partition, first = int(hashes[last] % partitions), 0
         for end in range(last + 1, 0, -_SEARCHED_AT_ONCE):
             at = slice(max(0, end - _SEARCHED_AT_ONCE), end)
-            finds_empty = (waits[at] == work) & (hashes[at] % partitions == partition)
+            finds_empty = (waits[at] == works[at]) & (hashes[at] % partitions == partition)
             if finds_empty.any():
                 first = end - 1 - int(finds_empty[::-1].argmax())
                 break
@@ -212,7 +240,31 @@ class Model:
         """Run the queues with today's work, and with ``work``, by default the grown one."""
         waits = np.empty(0, np.int64) if waits is None else waits
         pace = work or self.goal.grown_work, self.goal.work, self.window
-        return _Outcome(*_core.run_queues(self.times, hashes, self.sizes, partitions, *pace, waits))
+        found = _Outcome(
+            *_core.run_queues(self.times, hashes, self.sizes, partitions, *pace, waits)
+        )
+        if self.weights is None:
+            return found._replace(highest_load=max(found.record_counts))
+        queues = WeightedQueues(self.times, hashes % partitions, partitions)
+        tried, today = (queues.waits(self.works(one)) for one in pace[:2])
+        waits[:] = tried[: len(waits)]
+        busiest = queues.busiest_loads(self.weights, self._windows)
+        return found._replace(
+            grown_wait=int(tried.max()),
+            wait=int(today.max()),
+            peak_count=float(busiest.max()),
+            serial_count=float(busiest.sum()),
+            highest_load=float(np.bincount(hashes % partitions, self.weights).max()),
+        )
+
+    @cached_property
+    def _windows(self) -> Any:
+        """The window of each record. One begins with the first record after the previous one."""
+        ends, at = self.times.searchsorted(self.times + self.window), 0
+        begins = np.zeros(len(self.times), bool)
+        while (at := ends[at]) < len(ends):
+            begins[at] = True
+        return begins.cumsum()
 
     @cached_property
     def _scratch(self) -> Any:

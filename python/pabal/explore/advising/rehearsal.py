@@ -30,7 +30,7 @@ class Schedule(NamedTuple):
     keys: Sequence[bytes | None]
     values: Sequence[bytes | None]
     due: Sequence[float]
-    work: float
+    work: Sequence[float]
 
 
 class Rehearsal:
@@ -72,7 +72,7 @@ class Rehearsal:
             partition_assignment_strategy="range",
             heartbeat_interval_ms=max(200, 10 * members),  # Keeps a large group cheap.
             fetch_max_wait_ms=5000,
-            max_poll_records=max(1, int(_SLEEP_SECONDS / self._schedule.work)),
+            max_poll_records=max(1, int(_SLEEP_SECONDS / max(*self._schedule.work, 1e-6))),
         )
 
     def _warm_up(self, cluster: Cluster, producer: Producer, partitions: int) -> None:
@@ -107,7 +107,7 @@ class Rehearsal:
             delivery.result()
 
     def _await_end(self) -> None:
-        due, work = self._schedule.due, self._schedule.work
+        due, work = self._schedule.due, max(self._schedule.work)
         while not self._pause(0.1):
             if self._now() > max(due[-1], self.work_off) + work + _PATIENCE_SECONDS:
                 raise TimeoutError(
@@ -129,7 +129,7 @@ class Rehearsal:
             self._ended.set()
 
     def _work(self, consumer: Consumer) -> None:
-        due = self._schedule.due
+        due, work = self._schedule.due, self._schedule.work
         finished = overslept = stalled = 0.0
         while not self._ended.is_set():
             # After the end, a member gets the records of those that leave.
@@ -147,7 +147,7 @@ class Rehearsal:
                 finished, overslept, stalled = first_due, 0.0, 0.0
             stalled += received - finished
             # A busy machine wakes a thread late, which must not make the work longer than stated.
-            until = max(received - overslept, first_due) + len(records) * self._schedule.work
+            until = max(received - overslept, first_due) + sum(work[index] for index in indexes)
             self._ended.wait(until - received)
             finished = self._now()
             overslept = finished - until

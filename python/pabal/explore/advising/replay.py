@@ -104,5 +104,5 @@ def _schedule(writer: Writer, part: Model, keyed: Keyed, records: Any, speed: fl
         [key for chunk in chunks for key in chunk.keys or ()],
         [value for chunk in chunks for value in chunk.values],
         ((part.times - part.times[0]) / SECOND / speed).tolist(),
-        part.goal.work / SECOND / speed,
+        (part.works(part.goal.work) / SECOND / speed).tolist(),
     )

@@ -71,7 +71,7 @@ class HotKey(NamedTuple):
     key : bytes or None
         The key as it is written; None for the records without a key.
     share : float
-        Its share of all records.
+        Its share of all records, or of their weight.
     wait : float
         The longest wait after the growth, even in a partition of its own.
     parts : int

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from pabal._base.plurals import counted
@@ -175,7 +176,8 @@ def _hot_key(inquiry: Inquiry) -> str:
     if (hot := inquiry.hot_key) is None:
         return ""
     name, after = key_text(hot.key), hot.split
-    found = f"The key {name} is hot: it has {percent(hot.share)} of the records."
+    whole = "records" if inquiry.model.weights is None else "load"
+    found = f"The key {name} is hot: it has {percent(hot.share)} of the {whole}."
     if inquiry.candidates[0].pick.is_enough:
         return f"{found} Its consumer keeps up, but more partitions cannot divide a key."
     gain = "would not be enough"
@@ -183,8 +185,9 @@ def _hot_key(inquiry: Inquiry) -> str:
         gain = f"would meet the goal with {counted(after.partitions, 'partition')}"
     if hot.key is None:
         return (
-            f"{percent(hot.share)} of the records have no key, and the producer sends many in a "
-            f"row to one partition. Giving them {hot.parts} keys in turn {gain}."
+            f"{percent(hot.share)} of the {whole} {'has' if whole == 'load' else 'have'} no key, "
+            "and the producer sends many in a row to one partition. "
+            f"Giving them {hot.parts} keys in turn {gain}."
         )
     return (
         f"{found} Splitting it into {name}#0 to {name}#{hot.parts - 1} {gain}. Its records would "
@@ -212,7 +215,7 @@ def _remarks(writer: Writer, candidate: Candidate) -> Iterator[str]:
         yield "needs a lucky hash" if candidate.pick.is_enough else "misses the goal"
     if len(own := candidate.hot_records()):
         name = key_text(writer.key_at(keyed.columns, own[0]))
-        yield f"{name} is hot ({percent(len(own) / count)})"
+        yield f"{name} is hot ({percent(candidate.forecast.today.share_of(own))})"
     if keyed.null_count:
         yield f"{percent(keyed.null_count / count)} without a key"
 
@@ -222,9 +225,10 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
     yield from writer.data.notes
     yield from writer.arrivals.notes
     if model.span and not writer.arrivals.rate:
+        peak = replace(model, weights=None).together.peak_count
         yield (
             f"The data has {len(model.times):,} records in {_time(model.span)}, and at its peak "
-            f"{model.together.peak_count:,} within {_time(model.window)}."
+            f"{peak:,} within {_time(model.window)}."
         )
     if model.step:
         yield f"The times have steps of {_time(model.step)}, whose records arrive at once."
@@ -244,6 +248,9 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
         f"Each partition has its own consumer, which takes {_time(goal.work)} for each record "
         f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
     )
+    if model.weights is not None:
+        longest = _time(model.works(goal.work).max())
+        yield f"That work is the mean. By its weight (weight=), a record takes up to {longest}."
     if not inquiry.weakness_of_times:
         flow_bytes = round(model.rate / goal.growth * model.sizes.mean())
         flow = counted(flow_bytes, "byte") if flow_bytes < 1024 else size_text(flow_bytes)
