@@ -140,6 +140,12 @@ def test_weights_decide_the_load():
         explore.spread(["a"], 6, weight=[-1])
 
 
+def test_an_examination_says_which_shares_are_of_the_load():
+    report = repr(explore.examine(["AA", "DL", "DL", "DL"], 6, weight=[27, 1, 1, 1]))
+    assert "The busiest partition has 90% of the load" in report
+    assert "SHARE OF RECORDS" in report
+
+
 def test_a_topic_cannot_shrink():
     with pytest.raises(ValueError, match="cannot shrink from 6 to 3"):
         explore.add_partitions(KEYS, before=6, after=3)

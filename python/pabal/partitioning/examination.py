@@ -121,11 +121,17 @@ class Examination(Drawn):
             f"{counted(self.keys, 'key', commas=True)} in {counted(self.partitions, 'partition')}"
         )
         empty = counted(self.counts.count(0), "has", "have")
+        share = f"{percent(max(self.counts) / max(self.records, 1))} of them"
+        if self._is_weighted:
+            share = f"{percent(self.skew / self.partitions)} of the load"
         load = (
-            f"The busiest partition has {percent(max(self.counts) / max(self.records, 1))} of them"
-            f"{f', and {empty} none' if 0 in self.counts else ''}."
+            f"The busiest partition has {share}{f', and {empty} none' if 0 in self.counts else ''}."
         )
         return [headline, load, *self._heat(), self.cause, *self._order(), *self._growth()]
+
+    @property
+    def _is_weighted(self) -> bool:
+        return any(filling.unit for filling in self._fillings)
 
     def _heat(self) -> list[str | _Table]:
         if not self.hot_keys:
@@ -145,7 +151,8 @@ class Examination(Drawn):
             )
             for key, counts in shown.items()
         ]
-        return ("key", "share", "partitions (records)"), rows
+        share = "share of records" if self._is_weighted else "share"
+        return ("key", share, "partitions (records)"), rows
 
     def _order(self) -> list[str | _Table]:
         if not self.split_keys:

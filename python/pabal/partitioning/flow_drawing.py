@@ -171,5 +171,5 @@ def _name(bar: Bar, words: KeyWords) -> str:
 def _followed(x: float, width: float, count: int) -> Iterator[str]:
     if width >= 1:
         yield box(x, 0, width - 1, BAR_HEIGHT, INK, OTHERS_OPACITY, rx=3)
-        if pixels(text := f"follows {count:,}", SMALL) + _GAP <= width:
+        if pixels(text := f"follows {count:,} more", SMALL) + _GAP <= width:
             yield caption(x + 5, _MIDDLE, text, SMALL)
