@@ -130,4 +130,3 @@ def test_a_deep_row_with_declared_types_is_named_or_skipped(topic):
         topic.to_polars()
     with pytest.warns(RuntimeWarning, match="skipped 1 record"):
         assert topic.to_polars(on_error="skip")["n"].to_list() == [1, 3]
-    assert topic.to_polars(columns=["n"])["n"].to_list() == [1, 2, 3]

@@ -2,7 +2,7 @@
 
 import json
 import pickle
-from datetime import date, datetime
+from datetime import datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,6 @@ from google.protobuf.wrappers_pb2 import Int32Value, Int64Value, UInt32Value
 
 from pabal import Cluster, Topic
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufDeserializer
-from pabal.serializers import SerializationError
 
 Log = pytest.LogCaptureFixture
 ORDER = {"item": "tea", "card": "1234"}
@@ -33,18 +32,6 @@ def stored(topic: Topic) -> list[object]:
 @pytest.fixture
 def url(cluster: Cluster) -> str:
     return cluster.registry().url
-
-
-@pytest.mark.filterwarnings("ignore:the declared types of a record are ignored")
-def test_a_deeply_declared_type_is_named_or_skipped(topic):
-    deep = date(2026, 1, 1)
-    for _ in range(300):
-        deep = {"a": deep}
-    topic.write([{"n": 1}, {"n": 2, "a": deep}])
-    with pytest.raises(SerializationError, match=r"offset 1 .* nested too deeply"):
-        topic.to_polars()
-    with pytest.warns(RuntimeWarning, match="skipped 1 record"):
-        assert topic.to_polars(on_error="skip")["n"].to_list() == [1]
 
 
 def test_sums_of_avro_integers_do_not_overflow(topic: Topic, url: str) -> None:

@@ -25,7 +25,6 @@ KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key o
 ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
 DESCRIBING: Final = frozenset(_core.LAYOUT_HEADERS)  # All of these.
 IS_TEXT: Final = (TYPES, b'"string"')  # Of a plain text that would be taken for a number.
-_MOST_LEVELS = 100  # Of a declared type. The code that walks types is recursive.
 
 Header = tuple[str, bytes | None]
 
@@ -130,18 +129,9 @@ def _types_in(headers: Mapping[str, bytes | None], header: str) -> Columns:
         spelled: Any = from_json(headers.get(header) or b"{}", "it")
         if not isinstance(spelled, dict):
             raise ValueError("it is not a JSON object")
-        if _is_deeper(spelled, _MOST_LEVELS):
-            raise ValueError("a type is nested too deeply")
         return type_spelled(spelled).columns
     except (ValueError, RecursionError) as error:
         raise ValueError(f"invalid header {header}: {error}") from None
-
-
-def _is_deeper(spelled: object, levels: int) -> bool:
-    if not isinstance(spelled, dict | list):
-        return False
-    members = spelled.values() if isinstance(spelled, dict) else spelled
-    return levels == 0 or any(_is_deeper(member, levels - 1) for member in members)
 
 
 def names_in(headers: Mapping[str, bytes | None], header: str) -> list[str]:
