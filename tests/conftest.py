@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import gc
+import logging
 import os
 import signal
 import sys
@@ -158,6 +159,15 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
     with collector.path.open("rb") as source:
         fcntl.flock(source, fcntl.LOCK_EX)
         return (yield)
+
+
+@pytest.fixture(autouse=True)
+def restored_log_levels() -> Iterator[None]:
+    """Commands that a test runs in this process change the levels of pabal's loggers."""
+    levels = {one: one.level for one in map(logging.getLogger, ("pabal", "pabal.client"))}
+    yield
+    for logger, level in levels.items():
+        logger.setLevel(level)
 
 
 @pytest.fixture(scope="module")

@@ -132,7 +132,8 @@ def test_writes_without_acknowledgements_survive_an_early_close(serve: Serve) ->
 
 
 def test_requests_behind_a_long_wait_are_served_after_a_half_close(serve: Serve) -> None:
-    server = serve("PLAINTEXT", {})
+    # With acks=0, nothing would wait for the sync that makes the record visible.
+    server = serve("PLAINTEXT", {"pabal.sync.replicas": "none"})
     server.admin.create_topic("orders", partitions=1)
     topics = [{"topic": "orders", "partitions": [{"partition": 0, "partition_max_bytes": 1000}]}]
     by_time = [{"name": "orders", "partitions": [{"timestamp": 0}]}]

@@ -147,6 +147,7 @@ class Guarded:
         own = {
             "node.id": str(node),
             "log.dirs": str(self._directory / str(node)),
+            "pabal.sync.replicas": "none",  # The tests' requests have no time to wait for a sync.
             "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items()),
             "controller.quorum.voters": f"0@127.0.0.1:{self.ports['nodes']}",
         }

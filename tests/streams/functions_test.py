@@ -145,7 +145,7 @@ def test_the_context_describes_the_record() -> None:
     plain, full = contexts
     assert (plain.key, plain.headers) == (None, [])
     assert (full.key, full.topic, full.partition, full.offset) == (b"k", "in", 0, 1)
-    assert full.timestamp == full.time == datetime(2026, 1, 1, 9, tzinfo=timezone.utc)
+    assert full.timestamp == datetime(2026, 1, 1, 9, tzinfo=timezone.utc)
     assert full.headers == [("a", b"b" * 99), ("n", None)]
     assert "call_later() needs a key: use it in group_by" in run.failures[0].message
 

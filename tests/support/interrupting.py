@@ -3,6 +3,7 @@
 import linecache
 import random
 import sys
+import traceback
 from contextlib import contextmanager
 from itertools import count
 
@@ -37,7 +38,7 @@ class Interruption:
 
     def _enter(self, frame, _event, _argument):
         is_own = frame.f_globals.get("__name__", "").startswith("pabal.")
-        return self._trace if is_own and frame.f_code.co_name != "__del__" else None
+        return self._trace if is_own and not _is_in_finalizer(frame) else None
 
     def _trace(self, frame, event, _argument):
         path, number = frame.f_code.co_filename, frame.f_lineno
@@ -47,6 +48,12 @@ class Interruption:
             self.place = f"{path}:{number}"
             raise self.kind
         return self._trace
+
+
+def _is_in_finalizer(frame):
+    """Python ignores an exception there, and the collector runs one at any time."""
+    callers = traceback.walk_stack(frame)
+    return any(one.f_code.co_name in ("__del__", "_note_end") for one, _ in callers)
 
 
 def _starts_block(path, number):
