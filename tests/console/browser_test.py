@@ -247,7 +247,9 @@ def test_a_double_click_acts_once_and_a_sent_form_is_cleared(page, cluster):
 
 def press_twice(page, console, address, fold, button, **typed):
     """Presses Enter again when the answer has come but no page has, and once more after that."""
+    page.goto("about:blank")  # Otherwise the page of the previous form could still arrive.
     visit(page, console, address)
+    page.evaluate("performance.now = () => 0")  # On a slow machine, too, presses follow at once.
     if fold:
         page.locator("summary", has_text=fold).click()
     target = page.get_by_role("button", name=button, exact=True)
@@ -271,8 +273,6 @@ def press_twice(page, console, address, fold, button, **typed):
 
 def test_enter_twice_acts_once_on_every_form(page, cluster):
     console, topic = cluster.console(), "topics/orders"
-    visit(page, console)
-    page.evaluate("performance.now = () => 0")  # On a slow machine, too, presses follow at once.
     press_twice(page, console, "topics", "Create", "Create", name="orders")
     press_twice(page, console, f"{topic}/records", "Send a record", "Send", key="a", value="100")
     press_twice(page, console, f"{topic}/records/0/0", "Edit and send", "Send", value="200")
