@@ -121,7 +121,7 @@ public:
             const std::string_view versions = slot->value();
             if (versions.size() == sizeof(Version) || found.size() >= most) return;
             for (std::size_t at = 0; at < versions.size(); at += sizeof(Version)) {
-                if (version_at(versions, at).key_size != version_at(versions, 0).key_size) return;
+                if (version_at(versions, at).key_hash != version_at(versions, 0).key_hash) return;
             }
             const py::bytes key(spread_.at(std::string(slot->key())));
             for (std::size_t at = 0; at < versions.size(); at += sizeof(Version))
@@ -205,7 +205,7 @@ private:
         std::int64_t reached;  // The greatest timestamp of the partition up to this record.
         std::int64_t offset;
         std::int32_t partition;
-        std::int32_t key_size;     // Of the stored key, which tells two spellings apart.
+        std::uint32_t key_hash;    // Of the stored key, which tells two spellings apart.
         std::int32_t column_list;  // A number of `column_lists_`, `deleted` or `unknown_columns`.
     };
 
@@ -246,7 +246,7 @@ private:
         const auto [other_first, other_last] = growth_.counts_for(key, other.partition);
         // A key may have left a partition when the topic grew, and come back when it grew again.
         const bool are_apart = last < other_first || other_last < first;
-        if (first == 0 || other_first == 0 || !are_apart || one.key_size != other.key_size) {
+        if (first == 0 || other_first == 0 || !are_apart || one.key_hash != other.key_hash) {
             // A record with an earlier time of an event may have been written at any time since.
             return one.timestamp > other.reached;
         }
@@ -280,9 +280,9 @@ private:
         const std::int32_t partition = record.slice->batch->partition.value();
         std::int64_t& reached = reached_.try_emplace(partition, parts.timestamp).first->second;
         reached = std::max<std::int64_t>(reached, parts.timestamp);
-        const auto key_size = static_cast<std::int32_t>(stored_key.size());
+        const auto key_hash = static_cast<std::uint32_t>(std::hash<std::string_view>{}(stored_key));
         Version version{parts.timestamp, reached,  parts.offset,
-                        partition,       key_size, unknown_columns};
+                        partition,       key_hash, unknown_columns};
         if (parts.value_size < 0) {
             version.column_list = deleted;
             has_deletes_ = true;
