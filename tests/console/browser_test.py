@@ -245,6 +245,18 @@ def test_a_double_click_acts_once_and_a_sent_form_is_cleared(page, cluster):
     assert "stop()" not in page.locator("pre.test").inner_text()
 
 
+# No page arrives afterwards. Playwright's routes can miss a request that follows at once.
+COUNTING_ACTIONS = """() => {
+    const send = window.fetch;
+    window.actions = 0;
+    window.fetch = (address, options) => {
+        if (String(address).endsWith("page")) return new Promise(() => {});
+        if (String(address).endsWith("action")) window.actions += 1;
+        return send(address, options);
+    };
+}"""
+
+
 def press_twice(page, console, address, fold, button, **typed):
     """Presses Enter again when the answer has come but no page has, and once more after that."""
     page.goto("about:blank")  # Otherwise the page of the previous form could still arrive.
@@ -259,16 +271,12 @@ def press_twice(page, console, address, fold, button, **typed):
     fields = form.locator("input")
     (fields.first if fields.count() else target).focus()
     page.keyboard.press("Escape")
-    sent = []
-    page.route("**/page", lambda _: None)  # The page does not arrive.
-    page.route("**/action", lambda route: (sent.append(route), route.continue_()))
+    page.evaluate(COUNTING_ACTIONS)
     page.keyboard.press("Enter")
     page.keyboard.press("Enter")
     expect(page.locator(".outcome .good")).to_be_visible()
     page.keyboard.press("Enter")
-    page.unroute("**/page")
-    page.unroute("**/action")
-    assert len(sent) == 1, button
+    assert page.evaluate("actions") == 1, button
 
 
 def test_enter_twice_acts_once_on_every_form(page, cluster):
