@@ -7,6 +7,8 @@ import re
 import sys
 from pathlib import Path
 
+PYPROJECT = Path(__file__).parent.parent / "pyproject.toml"
+
 
 def requirements(text: str, extra: str) -> list[str]:
     """The quoted requirements of ``extra = [...]``, and of the extras that it names."""
@@ -22,7 +24,11 @@ def requirements(text: str, extra: str) -> list[str]:
     return names
 
 
+def dependencies() -> list[str]:
+    """The requirements of every installation."""
+    return requirements(PYPROJECT.read_text(), "dependencies")
+
+
 if __name__ == "__main__":
-    pyproject = Path(__file__).parent.parent / "pyproject.toml"
     for extra in sys.argv[1:]:
-        print("\n".join(requirements(pyproject.read_text(), extra)))
+        print("\n".join(requirements(PYPROJECT.read_text(), extra)))

@@ -15,7 +15,11 @@ import threading
 import time
 from pathlib import Path
 
-PIP = [sys.executable, "-m", "pip", "install", "--verbose", "--no-build-isolation", "--no-deps"]
+from extras import dependencies
+
+PIP = [sys.executable, "-m", "pip", "install"]
+# pabal's version is the same after an edit. Its dependencies need no second installation.
+REINSTALL = ["--verbose", "--no-build-isolation", "--force-reinstall", "--no-deps"]
 NINJA_STEP = re.compile(r"\s*\[(\d+)/(\d+)\] (?:Building|Linking)")
 
 
@@ -72,8 +76,10 @@ def main() -> int:
     build, *options = sys.argv[1:]
     log_path = Path(build).with_name("install.log")
     log_path.parent.mkdir(exist_ok=True)
+    if status := subprocess.call([*PIP, "--quiet", *dependencies()]):
+        return status
     progress = Progress()
-    command = [*PIP, "--force-reinstall", f"-Cbuild-dir={build}", *options, "."]
+    command = [*PIP, *REINSTALL, f"-Cbuild-dir={build}", *options, "."]
     output: list[str] = []
     with (
         log_path.open("w", encoding="utf-8") as log,

@@ -1,4 +1,4 @@
-"""Make dist/pabal-*.whl: one that runs where nothing is installed, with all that it bundles.
+"""Make dist/pabal-*.whl, and put its dependencies beside it, so that installing needs no index.
 
 pip builds a wheel for this machine; auditwheel copies the libraries that others may lack into it;
 then the licence of each bundled library is added. Libraries come from Debian's packages, and so do
@@ -21,6 +21,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from extras import dependencies
 from older_libstdcxx import ask_for_older_wait
 from pythons import RUNNING, VERSIONS, Python, other_pythons
 
@@ -65,12 +66,20 @@ def main() -> None:
         built = only_wheel(work / "built")
         compile_extensions(others)
         DIST.mkdir(exist_ok=True)
-        for old in DIST.glob("pabal-*.whl"):
+        for old in DIST.glob("*.whl"):
             old.unlink()
         if RUNNING in versions:
             finish(built, work / "own")
+            download_dependencies("cp" + RUNNING.replace(".", ""))
         for python in others:
             finish(with_extension_for(python, built, work / "other"), work / python.tag)
+            download_dependencies(python.tag)
+
+
+def download_dependencies(tag: str) -> None:
+    """Put the dependencies for a Python, such as cp314, into dist/."""
+    options = ("--quiet", "--only-binary=:all:", f"--python-version={tag.removeprefix('cp')}")
+    run("pip", "download", *options, "--dest", str(DIST), *dependencies())
 
 
 def compile_extensions(pythons: list[Python]) -> None:

@@ -53,7 +53,9 @@ def test_a_missing_library_is_named_as_the_extras_name_it():
     sources = "".join(path.read_text("utf-8") for path in tracked("python/*.py"))
     assert "pabal[" not in sources
     named = re.findall(r'(?<![\w.])(?:library|require)\("[\w.]+", "(.*?)"\)', sources)
-    known = set().union(*map(libraries_of, ("test", "opentelemetry")), OUTSIDE_THE_EXTRAS)
+    known = set().union(
+        *map(libraries_of, ("dependencies", "test", "opentelemetry")), OUTSIDE_THE_EXTRAS
+    )
     assert set() < set(map(name_of, " ".join(named).split())) <= known
 
 

@@ -1,4 +1,4 @@
-"""The wheel of `make wheel` runs a cluster in an environment without other packages."""
+"""The wheel of `make wheel` runs a cluster with only the dependencies that lie beside it."""
 
 from __future__ import annotations
 
@@ -61,14 +61,14 @@ def wheel() -> Path:
 
 @pytest.fixture(scope="module")
 def bare(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """An environment that contains only the wheel."""
+    """An environment that contains only the wheel and its dependencies."""
     directory = tmp_path_factory.mktemp("bare")
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(directory)], check=True)
     python = directory / "bin" / "python"
     subprocess.run(
         [
             *(sys.executable, "-m", "pip", "--python", str(python), "install", "--quiet"),
-            *("--no-index", "--no-deps", str(wheel)),
+            *("--no-index", "--no-compile", "--find-links", str(wheel.parent), str(wheel)),
         ],
         check=True,
     )
@@ -117,7 +117,7 @@ def test_the_guides_recipe_for_ci_builds_the_wheel_once(wheel: Path, tmp_path: P
     # In this repository, `make wheel` copies what the real one has built.
     origin = tmp_path / "origin"
     git(tmp_path, "init", "--initial-branch=pinned", str(origin))
-    (origin / "Makefile").write_text(f"wheel:\n\tmkdir dist && cp '{wheel}' dist\n")
+    (origin / "Makefile").write_text(f"wheel:\n\tmkdir dist && cp '{wheel.parent}'/*.whl dist\n")
     git(origin, "add", ".")
     author = ("-c", "user.name=Test", "-c", "user.email=test@example.org")
     git(origin, *author, "commit", "--no-gpg-sign", "--message=Build")

@@ -85,10 +85,11 @@ LONG_SUITE_ADDS = (
 
 
 def missing_libraries() -> list[str]:
-    """The packages of the extra `test-short` that are not installed."""
+    """The dependencies, and the packages of the extra `test-short`, that are not installed."""
     root = Path(__file__).parents[2]
     requirements = runpy.run_path(str(root / "cmake" / "extras.py"))["requirements"]
-    needed = requirements((root / "pyproject.toml").read_text(encoding="utf-8"), "test-short")
+    project = (root / "pyproject.toml").read_text(encoding="utf-8")
+    needed = [*requirements(project, "dependencies"), *requirements(project, "test-short")]
     names = {re.split(r"[^\w.-]", requirement)[0] for requirement in needed}
     return sorted(name for name in names if not any(distributions(name=name)))
 
