@@ -3,7 +3,8 @@
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
-inferred for a source. ``joins`` serves `earlier_joins`, and ``caller/DIGEST`` serves `callers`.
+inferred for a source. ``format`` has the number of the program's format.
+``joins`` serves `earlier_joins`, and ``caller/DIGEST`` serves `callers`.
 All this is in the first partition; the second one is the program's `commit_log`. Its `LISTED` has
 these keys, since links need them too.
 """
@@ -29,6 +30,7 @@ from pabal.rows.topic_spelling import Spelling
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
 PARTITIONS = 2
+FORMAT = 9  # Of the programs that this release starts anew; see docs/internals/formats.md.
 
 Entries = Mapping[str, dict[str, Any] | None]
 
@@ -60,6 +62,16 @@ class ProgramTopic:
             table = Table[Entries](clients, self.name, {}, self._replay, partition_count=1)
             with closing(table):
                 self._entries = table.read(clients.timeout)
+
+    @property
+    def format(self) -> int:
+        """The format of the program's first start, whose behaviour it keeps until a reset."""
+        if entry := self._entries.get("format"):
+            return int(entry["number"])
+        if not self._entries:
+            return FORMAT
+        # Format 8 listed the joins that it had taken over from the formats before it.
+        return 8 if self._entries.get("joins") == {"by_key": []} else 7
 
     @property
     def stores(self) -> list[StoreDescription]:
@@ -94,8 +106,8 @@ class ProgramTopic:
 
     @property
     def is_new(self) -> bool:
-        """Whether no start has been completed. Releases that listed no version listed no joins."""
-        return self.version is None and (not self._entries or self.joins_by_key is not None)
+        """Whether no start has been completed."""
+        return self.version is None and self.format == FORMAT
 
     @property
     def spellings(self) -> dict[str, Spelling]:
@@ -182,6 +194,7 @@ class ProgramTopic:
         }
 
     def _write(self, entries: Entries, timeout: float) -> None:
+        entries = {"format": {"number": self.format}, **entries}
         changed = {key: entry for key, entry in entries.items() if entry != self._entries.get(key)}
         assert LISTED.keys() >= set(map(kind_of, changed))
         if not changed:

@@ -80,7 +80,9 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
     if (version := listing.version) and (outputs := listing.outputs):
         # So that the next start deletes the rows of these outputs that it does not compute again.
         creation.create(clients, listing.name, PARTITIONS, TOPIC_CONFIG)
-        ProgramTopic(clients, plan.id, set()).set_version(Version([], version.sources), outputs)
+        anew = ProgramTopic(clients, plan.id, set())
+        anew.set_spellings(listing.spellings)
+        anew.set_version(Version([], version.sources), outputs)
     return found
 
 
