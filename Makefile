@@ -4,7 +4,7 @@
 # make build  set everything up and install pabal into .venv, with its simulator
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
-# make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
+# make wheel  make dist/pabal-*.whl, with its dependencies beside it; make wheels, for every Python
 # make dist   make and check the sdist and the wheels of a release; PYTHONS=3.11 selects wheels
 # make image  make the container image `pabal` from the wheel; CONTAINER_ENGINE=podman uses podman
 # make docs   renew the generated reference, and build the manual as a site in build/docs

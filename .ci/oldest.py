@@ -37,6 +37,8 @@ TESTS = {
     ],
     "delta": LAKES,
     "demo": ["explore/explore_test.py"],  # The Makefile also runs `pabal demo`.
+    # Not an extra: what every installation has.
+    "dependencies": ["base", "command", "http"],
     "duckdb": ["connect/sinks/tables_test.py"],
     "files": [*LAKES, "connect/sinks/files_test.py", "backups/bucket_test.py"],
     "frames": [

@@ -15,7 +15,9 @@ PYPROJECT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
 def test_each_extra_has_tests_unless_it_is_excused():
     section = PYPROJECT.partition("[project.optional-dependencies]")[2].partition("\n[")[0]
     extras = re.findall(r"^([\w-]+) = ", section, re.MULTILINE)
-    assert sorted([*extras, "requires"]) == sorted([*oldest.TESTS, *oldest.OTHER_EXTRAS])
+    assert sorted([*extras, "dependencies", "requires"]) == sorted(
+        [*oldest.TESTS, *oldest.OTHER_EXTRAS]
+    )
 
 
 def test_each_library_has_one_minimum():
