@@ -218,14 +218,13 @@ void bind_arrow_batch(py::module_& module) {
              })
         .def("_repr_html_",
              [](const py::object& batch) {
-                 return call_with(imported("pabal.records", "batch_table"), batch);
+                 return call_with(from_package("batch_table"), batch);
              })
         .def_property_readonly("column_names", &Batch::names)
         .def_property_readonly("data_bytes", &Batch::data_bytes, "Bytes of all keys and values.")
         .def("__arrow_c_schema__", &Batch::schema)
         .def("__arrow_c_array__", &Batch::array, py::arg("requested_schema") = py::none())
-        .def("__arrow_c_stream__", &Batch::stream, py::arg("requested_schema") = py::none())
-        .attr("__module__") = "pabal.records";
+        .def("__arrow_c_stream__", &Batch::stream, py::arg("requested_schema") = py::none());
 }
 
 }  // namespace pabal::bindings

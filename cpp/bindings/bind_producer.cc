@@ -360,7 +360,7 @@ private:
         const py::error_scope under_way;
         try {
             const auto rest = std::shared_ptr<Producer>(new Producer(Rest{}, this));
-            call_with(imported("pabal.producer", "_deliver_the_rest"), rest);
+            call_with(from_package("deliver_the_rest"), rest);
         } catch (py::error_already_set& error) {
             error.discard_as_unraisable("a producer that was not closed");
         }

@@ -244,8 +244,7 @@ void bind_bulk_delivery(py::module_& module) {
                      "its result()");
              })
         .def("__len__", &BulkDelivery::size)
-        .def("__repr__", &bulk_delivery_repr)
-        .attr("__module__") = "pabal.producer";
+        .def("__repr__", &bulk_delivery_repr);
     module.def("ordered_delivery", [] {
         BulkDelivery delivery;
         delivery.keep_order();

@@ -35,10 +35,10 @@ void check_depth(int depth) {
     if (depth >= deepest) throw py::value_error("a value is nested too deeply, or contains itself");
 }
 
-// Returns a member of pabal._base.json_writing, and keeps it in `known`. That is no static with an
+// Returns what `from_package` returns, and keeps it in `known`. That is no static with an
 // initializer, because the import may let another thread come here.
-py::handle from_json_writing(const char* name, PyObject** known) {
-    if (*known == nullptr) *known = imported("pabal._base.json_writing", name).release().ptr();
+py::handle kept(const char* name, PyObject** known) {
+    if (*known == nullptr) *known = from_package(name).release().ptr();
     return *known;
 }
 
@@ -278,7 +278,7 @@ void JsonEncoder::put_name(PyObject* name) {
     const auto held = py::reinterpret_borrow<py::object>(name);
     is_plain_ = false;
     if (skips_others_) return put("\"\"");
-    put_text(called(from_json_writing("name_text", &name_text), name).ptr());
+    put_text(called(kept("json_name", &name_text), name).ptr());
 }
 
 void JsonEncoder::put_text(PyObject* text) {
@@ -418,7 +418,7 @@ bool JsonEncoder::put_decimal(PyObject* decimal) {
 
 py::object sent_json(PyObject* dict) {
     static PyObject* hook = nullptr;
-    JsonEncoder encoder(from_json_writing("SENT", &hook), JsonEncoder::Dialect::sent);
+    JsonEncoder encoder(kept("sent_json", &hook), JsonEncoder::Dialect::sent);
     encoder.encode(dict);
     return py::bytes(encoder.text());
 }

@@ -105,12 +105,12 @@ PyObject* record_headers(PyObject* self, void*) {
 }
 
 PyObject* record_reduce(PyObject* self, PyObject*) {
-    return call_python("pabal.records", "_reduced", "(O)", self);
+    return call_package("reduced_record", "(O)", self);
 }
 
 PyObject* record_new(PyTypeObject* type, PyObject* arguments, PyObject* keywords) {
-    const auto fields = py::reinterpret_steal<py::object>(call_python(
-        "pabal.records", "_fields", "(OO)", arguments, keywords != nullptr ? keywords : Py_None));
+    const auto fields = py::reinterpret_steal<py::object>(
+        call_package("record_fields", "(OO)", arguments, keywords != nullptr ? keywords : Py_None));
     const char* topic = nullptr;
     PyObject *key = nullptr, *value = nullptr, *headers = nullptr;
     int partition = 0, leader_epoch = 0, has_append_time = 0;
@@ -136,7 +136,7 @@ PyObject* record_new(PyTypeObject* type, PyObject* arguments, PyObject* keywords
 }
 
 PyObject* record_repr(PyObject* self) {
-    PyObject* text = call_python("pabal.records", "_text", "(O)", self);
+    PyObject* text = call_package("record_text", "(O)", self);
     if (text != nullptr || !PyErr_ExceptionMatches(PyExc_ImportError)) return text;
     PyErr_Clear();  // Nothing can be imported while the interpreter shuts down.
     PyObject* key = record_key(self, nullptr);

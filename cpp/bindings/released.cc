@@ -53,7 +53,11 @@ void let_python_run() {
 py::object imported(const char* module, const char* name) {
     PyObject* found = unless_interpreter_ends([module] { return PyImport_ImportModule(module); });
     if (found == nullptr) throw py::error_already_set();
-    return py::reinterpret_steal<py::object>(found).attr(name);
+    const auto owner = py::reinterpret_steal<py::object>(found);
+    // This may run the module's __getattr__, and so import another module.
+    PyObject* member = unless_interpreter_ends([&] { return PyObject_GetAttrString(found, name); });
+    if (member == nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(member);
 }
 
 }  // namespace pabal::bindings

@@ -46,12 +46,14 @@ auto unless_interpreter_ends(Action action) {
     }
 }
 
-// Calls a function of the package. Returns a new reference, or null with Python's error set.
+// The module that lists what the bindings use of the Python package.
+inline constexpr const char* module_for_core = "pabal._for_core";
+
+// Calls a function of that module. Returns a new reference, or null with Python's error set.
 template <class... Arguments>
-PyObject* call_python(const char* module, const char* function, const char* format,
-                      Arguments... arguments) {
+PyObject* call_package(const char* function, const char* format, Arguments... arguments) {
     return unless_interpreter_ends([&]() -> PyObject* {
-        PyObject* found = PyImport_ImportModule(module);
+        PyObject* found = PyImport_ImportModule(module_for_core);
         if (found == nullptr) return nullptr;
         PyObject* result = PyObject_CallMethod(found, function, format, arguments...);
         Py_DECREF(found);
@@ -73,6 +75,10 @@ pybind11::object call_with(const pybind11::object& function, Arguments&&... argu
 
 // Returns a member of a module, which is imported if needed.
 pybind11::object imported(const char* module, const char* name);
+
+inline pybind11::object from_package(const char* name) {
+    return imported(module_for_core, name);
+}
 
 // Returns the next item of an iterator, which may be a generator; null at its end.
 pybind11::object next_item(pybind11::handle iterator);

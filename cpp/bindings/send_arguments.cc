@@ -14,7 +14,7 @@ WallTime timestamp_argument(PyObject* given, const char* name) {
     if (PyLong_CheckExact(given)) [[likely]]
         return WallTime{integer_argument(given, name)};
     const auto milliseconds = py::reinterpret_steal<py::object>(
-        call_python("pabal._base.arguments", "timestamp", "(Os)", given, name));
+        call_package("timestamp", "(Os)", given, name));
     if (!milliseconds) throw py::error_already_set();
     return WallTime{milliseconds.cast<std::int64_t>()};
 }
@@ -50,7 +50,7 @@ SendArguments::SendArguments(PyObject* const* args, Py_ssize_t count, PyObject* 
         if (position == count_) {
             py::list known;
             for (const char* one : names_) known.append(one);
-            call_with(imported("pabal._base.guesses", "refuse_keyword"), "Producer.send",
+            call_with(from_package("refuse_keyword"), "Producer.send",
                       py::handle(name), known);
         }
         if (position == count_ || position < count) {
@@ -62,7 +62,7 @@ SendArguments::SendArguments(PyObject* const* args, Py_ssize_t count, PyObject* 
     PyObject*& topic = given_[topic_at];
     if (topic != nullptr && !PyUnicode_Check(topic)) [[unlikely]] {
         // Borrowed: the result is the argument itself, or the name that a Topic holds for life.
-        topic = call_with(imported("pabal._base.arguments", "named"), py::handle(topic)).ptr();
+        topic = call_with(from_package("named"), py::handle(topic)).ptr();
     }
     if (topic == nullptr || !PyUnicode_Check(topic)) {
         PyErr_Format(PyExc_TypeError, "send() needs the name of a topic, a str%s%.100s",

@@ -141,7 +141,7 @@ void bind_sends(py::module_& module) {
             const auto error = self.take_error();
             if (!error) return py::none();
             const py::object error_class =
-                call_with(imported("pabal.errors", "error_class"), static_cast<int>(error->code));
+                call_with(from_package("error_class"), static_cast<int>(error->code));
             return call_with(error_class, error->message);
         });
 }

@@ -9,7 +9,7 @@ namespace pabal::bindings {
 void raise(const Error& error) {
     if (is_left_behind()) raise_unusable("");
     const py::object error_class =
-        call_with(imported("pabal.errors", "error_class"), static_cast<int>(error.code));
+        call_with(from_package("error_class"), static_cast<int>(error.code));
     const py::object message =
         error.message.empty() ? py::object(py::none()) : py::object(py::str(error.message));
     PyErr_SetObject(error_class.ptr(), call_with(error_class, message).ptr());
@@ -67,7 +67,7 @@ double seconds_argument(PyObject* given, const char* name) {
         const long value = PyLong_AsLongAndOverflow(given, &overflow);
         if (value >= 0) return static_cast<double>(value);
     }
-    PyObject* seconds = call_python("pabal._base.duration", "seconds", "Os", given, name);
+    PyObject* seconds = call_package("seconds", "Os", given, name);
     if (seconds == nullptr) throw py::error_already_set();
     return py::reinterpret_steal<py::object>(seconds).cast<double>();
 }
@@ -78,7 +78,7 @@ std::int64_t integer_argument(PyObject* given, const char* name) {
         const long long value = PyLong_AsLongLongAndOverflow(given, &overflow);
         if (overflow == 0 && value >= 0) return value;
     }
-    return call_with(imported("pabal._base.arguments", "whole"), py::handle(given), name)
+    return call_with(from_package("whole"), py::handle(given), name)
         .cast<std::int64_t>();
 }
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from graphlib import TopologicalSorter
 
+from pabal import _for_core
 from support.package import ROOT
 
 BINDINGS = ROOT / "cpp" / "bindings"
@@ -32,3 +33,12 @@ def test_only_the_class_owned_holds_an_object_with_threads() -> None:
     assert "Broker" in kinds
     holder = re.compile(rf"_ptr<embedded::({'|'.join(kinds)})>")
     assert [path.name for path, text in SOURCES.items() if holder.search(text)] == []
+
+
+def test_the_bindings_find_the_package_through_one_module() -> None:
+    text = "".join(SOURCES.values())
+    assert re.findall(r'(?:import|imported|ImportModule)\(\s*"pabal[^"]*"', text) == []
+    calls = re.findall(r"\b(?:from_package|call_package|kept)\(([^,)]*)", text)
+    named = {name for call in calls for name in re.findall(r'"(\w+)"', call)}
+    assert named == _for_core.HOMES.keys()
+    assert all(getattr(_for_core, name) for name in named)

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "bindings/released.h"
+
 namespace py = pybind11;
 
 namespace pabal::bindings {
@@ -27,10 +29,6 @@ std::ptrdiff_t index_of(py::handle given, std::span<const std::string_view> name
     return found - names.begin();
 }
 
-py::object column_types_class(const char* name) {
-    return py::module_::import("pabal.rows.column_types").attr(name);
-}
-
 }  // namespace
 
 columns::Type type_from(py::handle type) {
@@ -47,7 +45,7 @@ columns::Type type_from(py::handle type) {
 }
 
 py::object type_object(const columns::Type& type) {
-    return column_types_class("Type")(
+    return from_package("Type")(
         kind_names[static_cast<std::size_t>(type.kind)], schema_object(type.fields),
         form_names[static_cast<std::size_t>(type.form)], type.precision, type.scale, type.zone);
 }
@@ -69,7 +67,7 @@ py::tuple schema_object(const columns::Schema& schema) {
     py::list fields;
     for (const columns::Field& field : schema) {
         const py::object json = field.default_json ? py::cast(*field.default_json) : py::none();
-        fields.append(column_types_class("Field")(field.name, type_object(field.type),
+        fields.append(from_package("Field")(field.name, type_object(field.type),
                                                   field.is_required, json,
                                                   py::tuple(py::cast(field.choices))));
     }

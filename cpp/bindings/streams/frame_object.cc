@@ -135,10 +135,6 @@ py::list unfit_rows(const OwnedFrame& from) {
     return rows;
 }
 
-py::object frames_function(const char* name) {
-    return py::module_::import("pabal.rows.frames").attr(name);
-}
-
 }  // namespace
 
 columns::Frame copy_into(const columns::Frame& frame, columns::Arena* arena) {
@@ -176,16 +172,16 @@ void bind_frame(py::module_& module) {
                                    return names;
                                })
         .def(
-            "to_pylist", [](const py::object& self) { return frames_function("dicts")(self); },
+            "to_pylist", [](const py::object& self) { return from_package("frame_dicts")(self); },
             "A dict for each row.")
         .def(
             "column",
             [](const py::object& self, const py::str& name) {
-                return frames_function("column")(self, name);
+                return from_package("frame_column")(self, name);
             },
             py::arg("name"), "The values of a column, as a list.")
-        .def("__repr__", [](const py::object& self) { return frames_function("summary")(self); })
-        .def("_repr_html_", [](const py::object& self) { return frames_function("html")(self); })
+        .def("__repr__", [](const py::object& self) { return from_package("frame_summary")(self); })
+        .def("_repr_html_", [](const py::object& self) { return from_package("frame_html")(self); })
         .def("take", frame_rows, py::arg("rows"), "A frame with these rows.")
         .def("with_columns", with_columns_of, py::arg("other"),
              "A frame in which the columns of another replace those of the same names.")

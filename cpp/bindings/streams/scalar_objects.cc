@@ -144,8 +144,7 @@ ScalarObjects::ScalarObjects(const columns::Type& type) : type_(type) {
     if (PyDateTimeAPI == nullptr) throw py::error_already_set();
     if (type.kind == decimal) class_ = py::module_::import("decimal").attr("Decimal");
     if (type.kind == date || type.kind == timestamp) {
-        class_ = py::module_::import("pabal.rows.infinities")
-                     .attr(type.kind == date ? "InfiniteDate" : "InfiniteDatetime");
+        class_ = from_package(type.kind == date ? "InfiniteDate" : "InfiniteDatetime");
     }
     if (!type.zone.empty()) zone_ = call_with(imported("zoneinfo", "ZoneInfo"), type.zone);
 }
