@@ -7,17 +7,19 @@ import math
 import re
 import ssl
 from collections.abc import Callable, Mapping
-from contextlib import closing
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import Any
-from urllib.parse import unquote, urlsplit
+from typing import TYPE_CHECKING, Any
+from urllib.parse import SplitResult, unquote, urlsplit
 
 from pabal.http.logins import Logins, basic_header
 from pabal.http.tls import TLS_SETTINGS, Tls
 
+if TYPE_CHECKING:
+    from urllib3 import PoolManager
+
 __all__ = ["AccessError", "HttpClient", "LoginError"]
 
 _READ_BYTES = 2**20
+_ONCE: dict[str, Any] = {"retries": False, "redirect": False, "preload_content": False}
 
 
 class AccessError(ConnectionError):
@@ -30,6 +32,8 @@ class LoginError(AccessError):
 
 class HttpClient:
     """A thread-safe client that keeps no connection and follows no redirect.
+
+    So forked processes share no socket, and each request uses the newest certificates.
 
     Parameters
     ----------
@@ -89,25 +93,29 @@ class HttpClient:
         ConnectionError
             If there is no response with JSON of at most ``max_bytes``.
         """
+        import urllib3  # Slow to import, and most programs that read topics ask no registry.
+
+        address = urlsplit(url)
+        target = (address.path or "/") + (f"?{address.query}" if address.query else "")
+        headers = {"Content-Type": content_type, **self._login(address)}
+        origin = f"{address.scheme}://{address.netloc.rpartition('@')[2]}"  # Errors may quote it.
+        content = bytearray()
         try:
-            status, content = self._exchange(method, url, timeout, body, content_type, max_bytes)
-        except AccessError:
-            raise
-        except ssl.SSLCertVerificationError as error:
-            raise AccessError(
-                f"its certificate is not trusted: {error.verify_message.rstrip('.')}; check the "
-                "host name and http_ca_file"
-            ) from None
-        except (OSError, HTTPException, UnicodeError) as error:
-            if isinstance(error, ssl.SSLError) and "ALERT" in (error.reason or ""):
-                raise AccessError(
-                    f"it refuses the TLS handshake ({error.reason}); check http_certificate_file"
-                ) from None
-            raise ConnectionError(str(error)) from None
+            with self._pools(address) as pools, pools.connection_from_url(origin) as pool:
+                # The manager's own `request` would drop a key or subject ".." from the path.
+                response = pool.urlopen(method, target, body, headers, timeout=timeout, **_ONCE)
+                with response:
+                    for part in response.stream(_READ_BYTES, decode_content=False):
+                        content += part
+                        if len(content) > max_bytes:
+                            raise ConnectionError(f"its response is larger than {max_bytes} bytes")
+        except urllib3.exceptions.HTTPError as error:
+            raise _explained(error) from None
+        status = response.status
         if status == 401:
             raise LoginError(
                 "HTTP 401: the token or password is wrong"
-                if self.has_login or urlsplit(url).username
+                if self.has_login or address.username
                 else "HTTP 401: it demands a token or a password"
             )
         try:
@@ -115,62 +123,58 @@ class HttpClient:
         except (ValueError, RecursionError):
             raise ConnectionError(f"HTTP {status} without JSON") from None
 
-    def _exchange(
-        self,
-        method: str,
-        url: str,
-        timeout: float,
-        body: bytes | None,
-        content_type: str,
-        max_bytes: float,
-    ) -> tuple[int, bytearray]:
-        address = urlsplit(url)
-        credentials, _, host = address.netloc.rpartition("@")
-        headers = {"Content-Type": content_type}
+    def _login(self, address: SplitResult) -> dict[str, str]:
+        credentials = address.netloc.rpartition("@")[0]
         try:
             login = basic_header(unquote(credentials)) if credentials else self._logins.header()
         except ValueError as error:
             raise AccessError(str(error)) from None
-        if login is not None:
-            headers["Authorization"] = login
-        connection: HTTPConnection
-        if address.scheme == "https":
-            context = self._tls.context() if self._tls else self._ssl_context
-            proxy = _proxy_for(address.hostname or "", host) if self._uses_proxy else None
-            peer = proxy[0] if proxy else host
-            connection = HTTPSConnection(peer, timeout=timeout, context=context)
-            if proxy:
-                connection.set_tunnel(host, headers=proxy[1])
-        elif self.needs_tls:
-            raise AccessError("it has no TLS, which the settings of this client demand")
-        else:
-            connection = HTTPConnection(host, timeout=timeout)
-        with closing(connection):
-            target = address.path + (f"?{address.query}" if address.query else "")
-            connection.request(method, target, body, headers)
-            with connection.getresponse() as response:
-                return response.status, _content(response, max_bytes)
+        return {} if login is None else {"Authorization": login}
+
+    def _pools(self, address: SplitResult) -> PoolManager:
+        import urllib3
+
+        if address.scheme != "https":
+            if self.needs_tls:
+                raise AccessError("it has no TLS, which the settings of this client demand")
+            return urllib3.PoolManager()
+        context = self._tls.context() if self._tls else self._ssl_context
+        context = context or ssl.create_default_context()
+        tls: dict[str, Any] = {"ssl_context": context}
+        if not context.check_hostname:
+            tls["assert_hostname"] = False
+        if not (self._uses_proxy and (proxy := _proxy_for(address))):
+            return urllib3.PoolManager(**tls)
+        credentials, _, host = proxy.netloc.rpartition("@")
+        login = {"Proxy-Authorization": basic_header(unquote(credentials))} if credentials else {}
+        return urllib3.ProxyManager(f"http://{host}", proxy_headers=login, **tls)
 
 
-def _proxy_for(name: str, host: str) -> tuple[str, dict[str, str]] | None:
-    """Return the address of the proxy for a host, and the headers of its login."""
+def _proxy_for(address: SplitResult) -> SplitResult | None:
     from urllib.request import getproxies_environment, proxy_bypass
 
     url = getproxies_environment().get("https")
-    if not url or re.fullmatch(r"localhost|127(\.\d+){3}|::1", name) or proxy_bypass(host):
+    is_local = re.fullmatch(r"localhost|127(\.\d+){3}|::1", address.hostname or "")
+    if not url or is_local or proxy_bypass(address.netloc.rpartition("@")[2]):
         return None
     proxy = urlsplit(url if "://" in url else f"http://{url}")
     if proxy.scheme != "http":
         raise AccessError("HTTPS_PROXY must start with http://; or list this host in NO_PROXY")
-    credentials, _, address = proxy.netloc.rpartition("@")
-    login = {"Proxy-Authorization": basic_header(unquote(credentials))} if credentials else {}
-    return address if re.search(r":\d+$", address) else f"{address}:80", login
+    return proxy
 
 
-def _content(response: HTTPResponse, max_bytes: float) -> bytearray:
-    content = bytearray()
-    while part := response.read(_READ_BYTES):
-        content += part
-        if len(content) > max_bytes:
-            raise ConnectionError(f"its response is larger than {max_bytes} bytes")
-    return content
+def _explained(error: BaseException) -> ConnectionError:
+    """Return the error for callers. urllib3 keeps the system's one in its arguments or cause."""
+    for cause in (*error.args, error.__cause__):
+        if isinstance(cause, BaseException):
+            return _explained(cause)
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return AccessError(
+            f"its certificate is not trusted: {error.verify_message.rstrip('.')}; check the "
+            "host name and http_ca_file"
+        )
+    if isinstance(error, ssl.SSLError) and "ALERT" in (error.reason or ""):
+        return AccessError(
+            f"it refuses the TLS handshake ({error.reason}); check http_certificate_file"
+        )
+    return ConnectionError(str(error))
