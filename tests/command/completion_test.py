@@ -96,3 +96,12 @@ def test_other_shells_are_an_error(capsys: pytest.CaptureFixture[str]) -> None:
         main(["completion", "tcsh"])
     assert ended.value.code == 2
     assert "tcsh" in capsys.readouterr().err
+
+
+@pytest.mark.skipif(shutil.which("bash") is None, reason="bash is not installed")
+def test_the_name_of_a_group_stays_text(script, tmp_path, monkeypatch) -> None:
+    pabal = tmp_path / "pabal"
+    pabal.write_text("#!/bin/sh\necho 'tea$HOME'\n")
+    pabal.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    assert offered_by_bash(script("bash"), "group", "describe", "t") == [r"tea\$HOME"]
