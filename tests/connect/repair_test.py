@@ -208,7 +208,7 @@ def test_deletes_that_retention_hides_are_a_problem_until_the_copy_is_verified(s
     assert "deletes may be missing: run pabal connect verify --repair" in shop.problem()
     shop.worker.restart("shop")
     assert "it was truncated, and retention" in shop.problem()
-    assert 'problem{connector="shop",task="0",name="public.t"' in shop.worker.metrics()
+    assert 'problem{connector="shop",name="public.t"' in shop.worker.metrics()
     shop.worker.snapshot("shop", "t")
     shop.assert_equal()
 

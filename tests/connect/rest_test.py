@@ -52,7 +52,7 @@ def test_the_life_of_a_connector(cluster: Cluster, worker: Worker, rest: Client)
     assert rest("GET /connectors/in/topics") == {"in": {"topics": ["numbers"]}}
     rest("PUT /connectors/in/topics/reset", status=202)
     assert rest("GET /connectors/in/topics") == {"in": {"topics": []}}
-    assert 'state{connector="in",task="0",state="RUNNING"} 1' in rest("GET /metrics")
+    assert 'state{connector="in",state="RUNNING",task="0"} 1' in rest("GET /metrics")
 
     rest("PUT /connectors/in/pause", status=202)
     assert rest("GET /connectors/in/tasks/0/status")["state"] == "PAUSED"

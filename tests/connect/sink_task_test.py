@@ -148,7 +148,7 @@ def test_a_full_disk_makes_no_dead_letters(cluster: Cluster, worker: Worker) -> 
     worker.wait_until_caught_up()
     assert sink.values == sent
     assert "connect-out-dead-letters" not in cluster.topics()
-    assert 'pabal_connect_retries_total{connector="out",task="0"} 2\n' in worker.metrics()
+    assert 'pabal_connect_retries_total{connector="out",task="0"} 2.0\n' in worker.metrics()
     assert "No space left" in worker.metrics()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from types import SimpleNamespace
 
 __all__ = ["CONTENT_TYPE", "Sample", "text_of"]
 
@@ -17,16 +18,16 @@ def text_of(samples: Iterable[Sample]) -> str:
     Examples
     --------
     >>> print(text_of([("cups_total", 3, {"drink": "tea"})]), end="")
+    # HELP cups_total cups total
     # TYPE cups_total counter
-    cups_total{drink="tea"} 3
+    cups_total{drink="tea"} 3.0
     """
-    lines: dict[str, list[str]] = {}
+    from prometheus_client import Metric, generate_latest
+
+    metrics: dict[str, Metric] = {}
     for name, value, labels in samples:
-        kind = "counter" if name.endswith("_total") else "gauge"
-        text = ",".join(f'{key}="{_escaped(str(label))}"' for key, label in labels.items())
-        lines.setdefault(name, [f"# TYPE {name} {kind}\n"]).append(f"{name}{{{text}}} {value}\n")
-    return "".join(line for group in lines.values() for line in group)
-
-
-def _escaped(label: str) -> str:
-    return label.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+        if name not in metrics:
+            kind = "counter" if name.endswith("_total") else "gauge"
+            metrics[name] = Metric(name.removesuffix("_total"), name.replace("_", " "), kind)
+        metrics[name].add_sample(name, {key: str(label) for key, label in labels.items()}, value)
+    return generate_latest(SimpleNamespace(collect=metrics.values)).decode()

@@ -116,8 +116,8 @@ def with_digits(row: dict[str, Any]) -> tuple[Any, ...]:
 
 
 def restored_count(running: pabal.streams.Running) -> int:
-    pattern = r"^pabal_streams_restored_records_total\S* (\d+)"
-    return sum(map(int, re.findall(pattern, running.metrics(), re.MULTILINE)))
+    pattern = r"^pabal_streams_restored_records_total\S* (\S+)"
+    return int(sum(map(float, re.findall(pattern, running.metrics(), re.MULTILINE))))
 
 
 @pytest.mark.parametrize(
