@@ -82,7 +82,10 @@ def remove_directory(path: Path) -> None:
 
 
 def start_time(pid: int) -> str:
-    """When a process started, which tells it from others with its id; empty if it is not alive."""
+    """When a process started, which tells it from others with its id; empty if it is not alive.
+
+    Background clusters store this text. psutil's start time would change when the clock is set.
+    """
     try:
         stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except FileNotFoundError:

@@ -5,9 +5,6 @@ from __future__ import annotations
 import ctypes
 import os
 import sys
-from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
 
 __all__ = ["Orphans"]
 
@@ -21,13 +18,13 @@ class Orphans:
     """
 
     def __init__(self) -> None:
-        self._earlier = set(_children())
+        self._earlier = _children()
         _set_adopting(True)
 
     def running(self) -> set[int]:
         """Return the ids of those that are running, and reap the others."""
         while True:
-            found = set(_children()) - self._earlier
+            found = _children() - self._earlier
             ended = [pid for pid in found if os.waitpid(pid, os.WNOHANG)[0]]
             if not ended:  # Each that ends may leave orphans of its own.
                 return found
@@ -42,9 +39,7 @@ def _set_adopting(wanted: bool) -> None:
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(wanted), 0, 0, 0)
 
 
-def _children() -> Iterator[int]:
-    for folder in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError, IndexError):  # It has just ended.
-            parent = (folder / "stat").read_bytes().rpartition(b")")[2].split()[1]
-            if int(parent) == os.getpid():
-                yield int(folder.name)
+def _children() -> set[int]:
+    import psutil
+
+    return {child.pid for child in psutil.Process().children()}

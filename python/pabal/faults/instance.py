@@ -151,15 +151,17 @@ class Instance:
             return False
         return self._processes() != []
 
-    def _processes(self) -> list[int] | None:
-        """The living processes of its group; None on a system without /proc."""
-        pids, living = [int(path.name) for path in Path("/proc").glob("[0-9]*")], []
-        for pid in pids:
+    def _processes(self) -> list[int]:
+        """The living processes of its group."""
+        import psutil
+
+        living = []
+        for pid in psutil.pids():
             with suppress(OSError):
                 # In a container without an init process, the dead stay in the group as zombies.
                 if os.getpgid(pid) == self.pid and watchdog.start_time(pid):
                     living.append(pid)
-        return living if pids else None
+        return living
 
     def _signal(self, number: int) -> None:
         with suppress(ProcessLookupError, PermissionError):  # macOS gives the second for a zombie.
