@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import shlex
 from typing import Any
 
 __all__ = ["library"]
@@ -22,6 +23,7 @@ def library(module: str, package: str) -> Any:
     try:
         return importlib.import_module(module)
     except ImportError as error:
+        remedy = shlex.join(["pip", "install", *package.split()])
         if isinstance(error, ModuleNotFoundError) and f"{module}.".startswith(f"{error.name}."):
-            raise ImportError(f"{module} is not installed: pip install {package}") from None
-        raise ImportError(f"cannot import {module} ({error}): pip install {package}") from error
+            raise ImportError(f"{module} is not installed: {remedy}") from None
+        raise ImportError(f"cannot import {module} ({error}): {remedy}") from error

@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from pabal._base.private import write_private
+
 __all__ = ["Roster"]
 
 
@@ -44,7 +46,5 @@ class Roster:
 
     def save(self) -> None:
         """Write the file."""
-        new = self._path.with_suffix(".new")
         stored = {"added": self.added, "removed": sorted(self.removed)}
-        new.write_text(json.dumps(stored) + "\n", encoding="utf-8")
-        new.replace(self._path)
+        write_private(self._path, json.dumps(stored) + "\n")

@@ -8,7 +8,6 @@ needs no code to reconnect.
 from __future__ import annotations
 
 import dataclasses
-import importlib
 import logging
 import threading
 from abc import ABC, abstractmethod
@@ -23,9 +22,9 @@ from collections.abc import (
     Set,
 )
 from dataclasses import dataclass, field
-from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias
 
+from pabal._base.libraries import library
 from pabal.connect.config.error import ConfigError as ConfigError
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.repair.table_topics import TableTopics
@@ -337,7 +336,7 @@ def secret(default: Any = dataclasses.MISSING, **options: Any) -> Any:
     return field(default=default, repr=False, metadata={"secret": True}, **options)
 
 
-def require(module: str, package: str) -> ModuleType:
+def require(module: str, package: str) -> Any:
     """Import an optional library, or raise a `ConfigError` that names the package to install.
 
     Examples
@@ -346,6 +345,6 @@ def require(module: str, package: str) -> ModuleType:
     '1'
     """
     try:
-        return importlib.import_module(module)
+        return library(module, package)
     except ImportError as error:
-        raise ConfigError(f"cannot import {module} ({error}): pip install '{package}'") from error
+        raise ConfigError(str(error)) from error

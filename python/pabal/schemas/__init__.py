@@ -25,6 +25,7 @@ from typing import Any
 
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
+from pabal._base.record_codec import Cursor, Malformed
 from pabal.registry_client import References, RegisteredSchema, RegistryClient, is_json_text
 from pabal.schemas.avro_aliases import Aliases
 from pabal.schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
@@ -489,26 +490,14 @@ def _messages_in(owner: Any) -> list[Any]:
 
 
 def _read_indexes(data: bytes) -> tuple[list[int], bytes]:
-    count, at = _read_varint(data, 0)
-    if count == 0:
-        return [0], data[at:]
-    path = []
-    for _ in range(count):
-        index, at = _read_varint(data, at)
-        path.append(index)
-    return path, data[at:]
-
-
-def _read_varint(data: bytes, at: int) -> tuple[int, int]:
-    number = shift = 0
-    while at < len(data) and shift < 35:
-        byte = data[at]
-        at += 1
-        number |= (byte & 0x7F) << shift
-        shift += 7
-        if byte < 0x80:
-            return number >> 1 ^ -(number & 1), at
-    raise ValueError("the path of the message is truncated")
+    if data.startswith(b"\0"):  # The first message, as in nearly every record.
+        return [0], data[1:]
+    cursor = Cursor(data)
+    try:
+        path = [cursor.varint() for _ in range(cursor.varint())]
+    except Malformed:
+        raise ValueError("the path of the message is truncated") from None
+    return path, data[cursor.at :]
 
 
 def _message_at(file: Any, path: list[int]) -> Any:

@@ -159,7 +159,7 @@ def test_a_missing_library_is_named(
     target: Target, library: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, library, None)
-    with pytest.raises(ConfigError, match=f"pip install '{library}'"):
+    with pytest.raises(ConfigError, match=f"pip install {library}"):
         target.task()
 
 
