@@ -4,21 +4,23 @@ from __future__ import annotations
 
 import html
 import re
+import shutil
 import sys
-import unicodedata
+import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TextIO
 
+from pabal._base.libraries import library
 from pabal._base.real_time import monotonic
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from rich.table import Table
 
 __all__ = [
     "COLORS",
     "WARNING_COLOR",
+    "aligned",
     "duration_text",
     "html_table",
     "legend_below",
@@ -27,7 +29,6 @@ __all__ = [
     "printable",
     "progress_line",
     "readable",
-    "rich_table",
     "size_text",
     "text_table",
     "text_width",
@@ -37,7 +38,7 @@ __all__ = [
 COLORS = ("#0072B2", "#E69F00", "#009E73", "#CC79A7", "#56B4E9", "#D55E00", "#F0E442")
 WARNING_COLOR = "#D55E00"
 _BAR_PIXELS = 200
-_BAR_CHARACTERS = 30
+_PROGRESS_DELAY, _PROGRESS_INTERVAL = 0.5, 0.25  # Seconds.
 
 
 def html_table(
@@ -74,19 +75,6 @@ def html_table(
     body = "".join(f"<tr>{line}</tr>" for line in lines)
     heading = f"<b>{html.escape(title)}</b>" if title else ""
     return f"{heading}<table><tr>{head}</tr>{body}</table>"
-
-
-def rich_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> Table:
-    """A table for the library rich, in which brackets are text and not markup."""
-    from rich.table import Table
-    from rich.text import Text
-
-    table = Table(title=Text(title, style="table.title"), title_justify="left")
-    for column in columns:
-        table.add_column(Text(column), justify="right" if column else "left")
-    for row in rows:
-        table.add_row(*map(Text, row))
-    return table
 
 
 def printable(value: object) -> str:
@@ -170,9 +158,16 @@ def text_table(
     payments  7
     """
     headings = [column.upper() for column in columns] if capitals else columns
-    lines = [[*map(printable, row)] for row in (headings, *rows)]
-    widths = [max(map(text_width, column)) for column in zip(*lines, strict=True)]
-    return "\n".join("  ".join(map(_padded, line, widths)).rstrip() for line in lines)
+    return aligned([[*map(printable, row)] for row in (headings, *rows)])
+
+
+def aligned(rows: Sequence[Sequence[str]], side: str = "left") -> str:
+    """Rows of printable cells, which may have colors, in columns."""
+    from tabulate import tabulate
+
+    return tabulate(
+        rows, tablefmt="plain", stralign=side, disable_numparse=True, preserve_whitespace=True
+    )
 
 
 def text_width(text: str) -> int:
@@ -185,12 +180,9 @@ def text_width(text: str) -> int:
     """
     if text.isascii():
         return len(text)
-    letters = (one for one in unicodedata.normalize("NFC", text) if not unicodedata.combining(one))
-    return sum(2 if unicodedata.east_asian_width(one) in ("W", "F") else 1 for one in letters)
+    import wcwidth
 
-
-def _padded(text: str, width: int) -> str:
-    return text + " " * (width - text_width(text))
+    return wcwidth.width(text, control_codes="ignore")
 
 
 def percent(share: float) -> str:
@@ -206,10 +198,11 @@ def percent(share: float) -> str:
 
 
 @contextmanager
-def progress_line() -> Iterator[Callable[[float, str], None]]:
-    """Yield a function that shows a share and a text in one line of a terminal or notebook.
+def progress_line(*beside: TextIO) -> Iterator[Callable[[float | None, str], None]]:
+    """Yield a function that shows a share, or None, and a text in a terminal or notebook.
 
-    Work that takes only a moment shows nothing.
+    Work that takes only a moment shows nothing. Neither does work that reads or writes a terminal
+    among the streams ``beside``, because the line would appear in the middle of them.
 
     Examples
     --------
@@ -218,21 +211,39 @@ def progress_line() -> Iterator[Callable[[float, str], None]]:
     """
     is_notebook = type(sys.stdout).__module__.startswith("ipykernel")
     file = sys.stdout if is_notebook else sys.stderr  # A notebook shows stderr in red.
-    is_watched = is_notebook or file.isatty()
-    due, width = monotonic() + 0.5, 0
+    is_watched = (is_notebook or file.isatty()) and not any(one.isatty() for one in beside)
+    due = monotonic() + _PROGRESS_DELAY
+    bar: Any = None
 
-    def show(share: float, text: str) -> None:
-        nonlocal due, width
+    def show(share: float | None, text: str) -> None:
+        nonlocal due, bar
         if is_watched and monotonic() >= due:
-            line = f"{'█' * round(_BAR_CHARACTERS * share):░<{_BAR_CHARACTERS}} {text}"
-            print(f"\r{line:{width}}", end="", file=file, flush=True)
-            due, width = monotonic() + 0.25, max(width, len(line))
+            due = monotonic() + _PROGRESS_INTERVAL
+            bar = _new_bar(file) if bar is None else bar
+            bar.n = min(share or 0, 1)
+            bar.bar_format = "{desc}" if share is None else "|{bar:30}| {desc}"
+            bar.set_description_str(printable(text))
 
     try:
         yield show
     finally:
-        if width:
-            print(f"\r{'':{width}}\r", end="", file=file, flush=True)
+        if bar is not None:
+            bar.close()
+
+
+def _new_bar(file: TextIO) -> Any:
+    from tqdm import tqdm
+
+    class Bar(tqdm):  # type: ignore[type-arg]
+        """Without tqdm's thread, and without its lock for processes, which may start one."""
+
+        monitor_interval = 0
+        _lock = threading.RLock()
+
+    columns = shutil.get_terminal_size((120, 24)).columns or 120
+    return Bar(
+        total=1, file=file, ncols=columns - 1, nrows=2, position=0, leave=False, bar_format=" "
+    )
 
 
 def legend_below(axes: Axes) -> None:
@@ -256,18 +267,12 @@ def plot_axes(ax: Axes | None, *, size: tuple[float, float] = (6, 3)) -> Axes:
 
     Raises
     ------
-    ModuleNotFoundError
+    ImportError
         If matplotlib is not installed.
     """
     if ax is not None:
         return ax
-    try:
-        from matplotlib import pyplot
-    except ModuleNotFoundError as missing:
-        raise ModuleNotFoundError(
-            "plots need matplotlib: pip install matplotlib", name=missing.name
-        ) from missing
-    figure: Any = pyplot.figure(figsize=size, layout="constrained")
+    figure = library("matplotlib.pyplot", "matplotlib").figure(figsize=size, layout="constrained")
     axes: Axes = figure.subplots()
     return axes
 

@@ -15,7 +15,6 @@ import os
 import random
 import re
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -27,10 +26,10 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.programs import native_program
 from pabal._base.real_time import is_readable_by, monotonic
+from pabal.display import progress_line
 from pabal.errors import PabalError
 
 if TYPE_CHECKING:
-    from rich.table import Table
     from typing_extensions import Self
 
 __all__ = [
@@ -48,8 +47,6 @@ Verdict: TypeAlias = Literal["passed", "safety", "liveness", "crash"]
 
 _MISUSED = 1
 _CRASHED = 3
-# How long a run takes before a terminal shows its progress.
-_PATIENCE_SECONDS = 0.5
 _HISTORY_SHOWN = 20
 _FRESH_SEEDS = 1_000_000
 
@@ -202,16 +199,6 @@ class SimulationResult:
             f"<details{'' if self.passed else ' open'}><summary>history</summary>"
             f"<table>{events}</table></details>"
         )
-
-    def __rich__(self) -> Table:
-        from rich.table import Table
-        from rich.text import Text
-
-        style = "green" if self.passed else "red"
-        table = Table(title=Text(self._headline(), style=style), show_header=False)
-        for name, value in self._facts():
-            table.add_row(Text(name), Text(value))
-        return table
 
 
 class InvariantViolated(PabalError):
@@ -374,8 +361,8 @@ class Simulation:
         timeout : timedelta or float, optional
             The time limit in real time, in seconds.
         progress : bool or callable, optional
-            Called with a `Progress` about once per simulated second. ``True`` writes the progress
-            to stderr instead, which is the default at a terminal.
+            Called with a `Progress` about once per simulated second. Without a function, a terminal
+            or notebook shows the progress, unless this is ``False``.
         trace : callable, optional
             Called with a line for each action, message and disk operation, e.g. ``print``.
 
@@ -403,12 +390,16 @@ class Simulation:
         'acked-never-lost'
         """
         limit = None if timeout is None else seconds(timeout, "timeout")
-        if progress is None:
-            progress = sys.stderr.isatty()
-        with contextlib.ExitStack() as stack:
-            tell = progress if callable(progress) else None
-            if progress is True:
-                tell = stack.enter_context(_Ticker(self))
+        with progress_line() as show:
+
+            def tell(now: Progress) -> None:
+                if callable(progress):
+                    progress(now)
+                elif progress is not False:
+                    events = counted(now.events, "event", commas=True)
+                    run = f"{self.scenario}, seed {self.seed}"
+                    show(None, f"{run}: {now.simulated_seconds:.0f} s simulated, {events}")
+
             result = self._carry_out(limit, tell, trace)
         if check and not result.passed:
             raise InvariantViolated(result)
@@ -445,7 +436,7 @@ class Simulation:
     def _carry_out(
         self,
         timeout: float | None,
-        progress: Callable[[Progress], object] | None,
+        progress: Callable[[Progress], object],
         trace: Callable[[str], object] | None,
     ) -> SimulationResult:
         begin = monotonic()
@@ -466,8 +457,7 @@ class Simulation:
                     event = message["progress"]
                     elapsed = monotonic() - begin
                     last = Progress(event["at_us"] / 1e6, elapsed, event["events"])
-                    if progress is not None:
-                        progress(last)
+                    progress(last)
                 elif "result" in message:
                     end = message["result"]
             code = child.wait()
@@ -627,34 +617,6 @@ class _Child:
         self._process.wait()
         if self._process.stdout is not None:
             self._process.stdout.close()
-
-
-class _Ticker:
-    """Writes the progress of a run to stderr, if the run takes long enough."""
-
-    def __init__(self, simulation: Simulation) -> None:
-        self._head = f"{simulation.scenario}, seed {simulation.seed}"
-        self._next = monotonic() + _PATIENCE_SECONDS
-        self._shown = False
-
-    def __call__(self, progress: Progress) -> None:
-        if monotonic() < self._next:
-            return
-        self._next = monotonic() + 0.1
-        self._shown = True
-        sys.stderr.write(
-            f"\r{self._head}: {progress.simulated_seconds:.0f} s simulated, "
-            f"{counted(progress.events, 'event', commas=True)}"
-        )
-        sys.stderr.flush()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        if self._shown:
-            sys.stderr.write("\r\x1b[K")
-            sys.stderr.flush()
 
 
 def _last_words(complaint: str, code: int) -> str:

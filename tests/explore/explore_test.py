@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import io
 import random
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from zlib import crc32
 
-import numpy
 import pytest
 
 from pabal import explore
@@ -190,7 +188,6 @@ def test_wrong_numbers_are_refused() -> None:
 @pytest.mark.parametrize("keys", [[], [None], ["[/a]", "$\\x$", "<b>", b"\0\xff", ""] * 3])
 def test_results_are_shown_as_text_tables_html_and_plots(keys: list[object]) -> None:
     from matplotlib.figure import Figure
-    from rich.console import Console
 
     for result in (
         explore.spread(keys, 3),
@@ -199,9 +196,6 @@ def test_results_are_shown_as_text_tables_html_and_plots(keys: list[object]) -> 
         explore.batch_fill(3, records=len(keys) + 1),
     ):
         assert result._repr_html_().count("<b>") == 1
-        output = io.StringIO()
-        Console(file=output, width=100).print(result)
-        assert "┃" in output.getvalue()
         assert repr(result) == str(result)
     figure = Figure(figsize=(4, 3))
     assert explore.compare(keys, 3).plot(figure.subplots()).get_title()

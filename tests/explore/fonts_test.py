@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import io
-import sys
 
 import matplotlib
-import pytest
-from matplotlib import font_manager
 from matplotlib.figure import Figure
 
 import pabal
@@ -30,16 +27,6 @@ def test_keys_get_a_font_and_other_charts_keep_theirs() -> None:
     assert matplotlib.rcParams["font.family"] == before
 
 
-def test_without_a_font_keys_are_spelled_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    fonts = font_manager.fontManager
-    own = [one for one in fonts.ttflist if one.fname.startswith(matplotlib.get_data_path())]
-    monkeypatch.setattr(fonts, "ttflist", own)
-    monkeypatch.setattr(font_manager, "findSystemFonts", list)
-    monkeypatch.setitem(sys.modules, "koreanize_matplotlib", None)
-    with pytest.warns(RuntimeWarning, match=r"no installed font has 부산서울.*koreanize"):
-        assert labels_of_keys() == ["seoul", "busan", "$Zoë$"]
-
-
 def test_groups_and_members_get_a_font(
     pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic
 ) -> None:
@@ -60,3 +47,9 @@ def test_columns_of_text_line_up() -> None:
     assert table.splitlines()[1:] == ["서울   1", "부산   1", "$Zoë$  1"]
     lines = str(explore.compare(KEYS, 1)).splitlines()[1:]
     assert len(set(map(text_width, lines))) == 1
+
+
+def test_a_table_keeps_its_cells_as_they_are() -> None:
+    table = text_table(["id", "name"], [["007", " tea"], ["1e3", "a\nb"], ["", "x"]])
+    assert table.splitlines() == ["ID   NAME", "007   tea", "1e3  a\\nb", "     x"]
+    assert text_table(["id", "name"], []) == "ID  NAME"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import pickle
 import re
 import shlex
@@ -201,10 +200,7 @@ def test_results_as_text_and_tables() -> None:
     assert "1.500 s" in passed._repr_html_()
     failed = simulation.SimulationResult("cut", 3, "", "liveness", "liveness", "[a] & [b]")
     assert "LIVENESS" in str(failed)
-    rich = pytest.importorskip("rich.console")
-    console = rich.Console(file=io.StringIO(), record=True, width=100)
-    console.print(failed)
-    assert "[a] & [b]" in console.export_text()
+    assert "[a] & [b]" in str(failed)
 
 
 def test_examples_about_simulations_run(tmp_path: Path) -> None:

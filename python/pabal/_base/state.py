@@ -16,6 +16,8 @@ _REMEDY = "set XDG_STATE_HOME to a folder that this user can write to"
 def state_directory() -> Path:
     """Return ``$XDG_STATE_HOME/pabal``, by default ``~/.local/state/pabal``.
 
+    Unlike with platformdirs, the variable may be relative, so state stored there is found.
+
     Examples
     --------
     >>> state_directory().name

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import dataclasses
-import shutil
-import sys
 from argparse import Namespace
 from collections.abc import Mapping
 from typing import Any
 
-from pabal._base.real_time import monotonic
 from pabal.command.parser import CommandParser, many_seconds, whole
 from pabal.command.terminal import print_error, print_json, printable
 from pabal.connect.control import Connectors
+from pabal.display import progress_line
 from pabal.errors import PabalError
 
 _EXIT_STATUS = {"equal": 0, "different": 1, "unknown": 2}
-_PROGRESS_SECONDS = 0.2
 
 
 def add_verify_options(command: CommandParser) -> None:
@@ -53,38 +50,18 @@ def add_verify_options(command: CommandParser) -> None:
 
 def verify(connectors: Connectors, options: Namespace, configs: Mapping[str, Any]) -> int:
     """Compare, print the result, and return the exit status."""
-    line = _ProgressLine()
-    try:
+    with progress_line() as show:
         found = connectors.verify(
             *options.names,
             repair=options.repair,
             configs=configs,
             limit=options.limit,
             timeout=options.wait,
-            progress=line.update,
+            progress=lambda text: show(None, text),
         )
-    finally:
-        line.show("")
     if options.json:
         tables = [{"result": one.result, **dataclasses.asdict(one)} for one in found.tables]
         print_json({"result": found.result, "tables": tables})
     else:
         print(*map(printable, str(found).split("\n")), sep="\n")
     return _EXIT_STATUS[found.result]
-
-
-class _ProgressLine:
-    """One line on a terminal, which each text replaces."""
-
-    def __init__(self) -> None:
-        self._due = 0.0
-
-    def update(self, text: str) -> None:
-        if monotonic() >= self._due:
-            self._due = monotonic() + _PROGRESS_SECONDS
-            self.show(text)
-
-    def show(self, text: str) -> None:
-        if sys.stderr.isatty():
-            text = printable(text)[: shutil.get_terminal_size().columns - 1]
-            print(f"\r\x1b[K{text}", end="", file=sys.stderr, flush=True)

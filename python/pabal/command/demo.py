@@ -14,7 +14,6 @@ import importlib.metadata
 import importlib.util
 import io
 import json
-import sys
 import time
 import zipfile
 from collections import Counter
@@ -27,6 +26,7 @@ from typing import Any, Protocol
 from pabal._base.plurals import counted
 from pabal.cluster import Cluster, Topic
 from pabal.command.parser import CommandParser
+from pabal.display import progress_line
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]
@@ -238,27 +238,16 @@ def consume(bootstrap_servers: str, advance: Advance) -> tuple[Tally, Counter[in
 
 @contextmanager
 def progress(title: str, total: int) -> Iterator[Advance]:
-    """Show the progress of long work: on a terminal as a bar, else as a line now and then."""
-    try:
-        from rich.progress import Progress
-    except ImportError:
-        Progress = None  # type: ignore[assignment,misc]
-    if Progress is not None and sys.stderr.isatty():
-        with Progress(transient=True) as bar:
-            task = bar.add_task(title, total=total)
-            yield lambda count: bar.advance(task, count)
-        return
+    """Show the progress of long work on a terminal."""
     done = 0
-    shown = 0
+    with progress_line() as show:
 
-    def advance(count: int) -> None:
-        nonlocal done, shown
-        done += count
-        if done * 4 // total > shown:
-            shown = done * 4 // total
-            print(f"{title}: {done:,} of {total:,}", file=sys.stderr, flush=True)
+        def advance(count: int) -> None:
+            nonlocal done
+            done += count
+            show(done / total, f"{title}: {done:,} of {total:,}")
 
-    yield advance
+        yield advance
 
 
 def kill_leader(cluster: Cluster, topic: Topic, outage: Outage) -> None:

@@ -21,7 +21,8 @@ from pabal.command.clients import (
     open_producer,
 )
 from pabal.command.parser import CommandParser, count, rate, record_size
-from pabal.command.terminal import Progress, print_json
+from pabal.command.terminal import print_json
+from pabal.display import progress_line
 from pabal.errors import PabalError
 
 __all__ = ["CONSUMER_COLUMNS", "MEGABYTE", "Latencies", "add_options", "consumer_row", "data_bytes"]
@@ -121,13 +122,10 @@ class Latencies:
 def _produce(options: Namespace) -> int:
     latencies = Latencies(-(-options.count // _MEASURED))
     sent = 0
-    with open_producer(options, "pabal-perf") as producer:
+    with open_producer(options, "pabal-perf") as producer, progress_line() as show:
         # Random bytes do not compress: the measured size is what is sent.
         payloads = [os.urandom(options.record_size) for _ in range(64)]
         began, cpu = time.perf_counter(), time.process_time()
-        progress = Progress(
-            lambda: _producer_rates(sent, options.record_size, time.perf_counter() - began)
-        )
         while sent < options.count:
             chunk = min(_CHUNK, options.count - sent)
             if options.throughput is not None:
@@ -140,11 +138,11 @@ def _produce(options: Namespace) -> int:
                 if number % _MEASURED == 0:
                     future.add_done_callback(_measured(latencies))
             sent += chunk
-            progress.update()
+            rates = _producer_rates(sent, options.record_size, time.perf_counter() - began)
+            show(sent / options.count, rates)
         producer.flush(options.timeout)
         took = time.perf_counter() - began
         cpu = time.process_time() - cpu
-        progress.clear()
     percentiles = {share: latencies.percentile(share) for share in (50, 95, 99, 99.9)}
     if options.json:
         return print_json(
@@ -188,9 +186,8 @@ def _consume(options: Namespace) -> int:
     began, started, cpu = time.perf_counter(), datetime.now(), time.process_time()
     records = size = 0
     assigned: float | None = None
-    with open_consumer(options) as (consumer, end):
+    with open_consumer(options) as (consumer, end), progress_line() as show:
         poll = consumer.poll if options.objects else consumer.poll_arrow
-        progress = Progress(lambda: f"{counted(records, 'record')} read")
         last_batch = time.perf_counter()
         while options.count is None or records < options.count:
             most = 100_000 if options.count is None else options.count - records
@@ -210,8 +207,7 @@ def _consume(options: Namespace) -> int:
                     f"received only {records} of {wanted}: no more "
                     f"arrived within {options.timeout:g} s"
                 )
-            progress.update()
-        progress.clear()
+            show(None, f"{counted(records, 'record')} read")
         took = time.perf_counter() - began
         cpu = time.process_time() - cpu
     joining = 0.0 if assigned is None else assigned - began

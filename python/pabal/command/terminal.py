@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
 
-from pabal.display import printable, size_text, text_width
+from pabal.display import aligned, printable, size_text
 
 __all__ = [
     "Progress",
@@ -24,29 +24,24 @@ __all__ = [
     "size_text",
 ]
 
-_CODES = {"bold": "1", "red": "31", "green": "32", "yellow": "33", "dim": "2"}
+_ATTRIBUTES = {"bold": "bold", "dim": "dark"}
 
 
-def _wants_colour(stream: TextIO) -> bool:
-    """Whether to colour output: on a terminal, as ``NO_COLOR`` and ``FORCE_COLOR`` allow."""
-    if os.environ.get("NO_COLOR"):
-        return False
-    if os.environ.get("FORCE_COLOR"):
-        return True
-    return stream.isatty() and os.environ.get("TERM") != "dumb"
-
-
-def coloured(text: str, colour: str, stream: TextIO | None = None) -> str:
-    """``text`` in a colour, or bold or dim, if the stream is a terminal.
+def coloured(text: str, colour: str) -> str:
+    """``text`` in a colour, or bold or dim, on a terminal and as ``NO_COLOR`` allows.
 
     Examples
     --------
     >>> coloured("orders", "bold")
     'orders'
     """
-    if not colour or not _wants_colour(sys.stdout if stream is None else stream):
+    if not (text and colour):
         return text
-    return f"\x1b[{_CODES[colour]}m{text}\x1b[0m"
+    from termcolor import colored
+
+    if colour in _ATTRIBUTES:
+        return colored(text, attrs=[_ATTRIBUTES[colour]])
+    return colored(text, colour)
 
 
 def confirmed(question: str, stream: TextIO) -> bool:
@@ -69,7 +64,7 @@ def print_error(error: object) -> None:
 
     # A broker's message may repeat a name that somebody else chose.
     message = printable(error) if isinstance(error, KafkaError) else error
-    print(f"{coloured('pabal:', 'red', sys.stderr)} {message}", file=sys.stderr)
+    print(coloured("pabal:", "red" if sys.stderr.isatty() else ""), message, file=sys.stderr)
 
 
 def discard_output() -> None:
@@ -91,19 +86,10 @@ def print_table(
     orders    12
     payments  7
     """
-    rows = [[printable(cell) for cell in row] for row in rows]
-    widths = [max(map(text_width, column)) for column in zip(head, *rows, strict=True)]
-    plain = [""] * len(head)
-    for number, row in enumerate((head, *rows)):
-        if number == 0:
-            shades: Sequence[str] = ["dim"] * len(head)
-        else:
-            shades = plain if colours is None else colours[number - 1]
-        cells = []
-        for at, (cell, width, shade) in enumerate(zip(row, widths, shades, strict=True)):
-            padding = " " * (width - text_width(cell)) if at < len(row) - 1 else ""
-            cells.append((coloured(cell, shade) if cell else cell) + padding)
-        print("  ".join(cells).rstrip())
+    lines = [[coloured(cell, "dim") for cell in head]]
+    for row, shades in zip(rows, colours or [[""] * len(head)] * len(rows), strict=True):
+        lines.append([*map(coloured, map(printable, row), shades)])
+    print(aligned(lines))
 
 
 def print_json(document: object) -> int:

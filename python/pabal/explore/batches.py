@@ -7,18 +7,14 @@ from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 from itertools import count, cycle, repeat
-from typing import TYPE_CHECKING
 
 from pabal._base.arguments import whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT, partition_for
-from pabal.display import html_table, rich_table
+from pabal.display import html_table
 from pabal.settings import PartitionerName
-
-if TYPE_CHECKING:
-    from rich.table import Table
 
 __all__ = ["BatchFill", "batch_fill"]
 
@@ -74,9 +70,6 @@ class BatchFill:
         )
 
     __repr__ = __str__
-
-    def __rich__(self) -> Table:
-        return rich_table(self._name(), ("", ""), self._rows())
 
     def _repr_html_(self) -> str:
         return html_table(self._name(), ("", ""), self._rows())

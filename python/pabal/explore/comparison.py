@@ -16,12 +16,11 @@ from pabal._base.plurals import counted
 from pabal.cluster.topic import Topic
 from pabal.display import (
     COLORS,
+    aligned,
     html_table,
     legend_below,
     percent,
     plot_axes,
-    rich_table,
-    text_width,
 )
 from pabal.explore.live_topics import readable
 from pabal.explore.pairing import KEYS_SHOWN, pairing_of
@@ -38,7 +37,6 @@ from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from rich.table import Table
 
 __all__ = ["Comparison", "compare"]
 
@@ -148,15 +146,10 @@ class Comparison:
         return axes
 
     def __str__(self) -> str:
-        rows = [self._columns(), *self._rows()]
-        widths = [max(map(text_width, column)) for column in zip(*rows, strict=True)]
-        lines = ["  ".join(map(_right_aligned, row, widths)).rstrip() for row in rows]
-        return "\n".join([self._headline(), *self.verdict[1:], *lines])
+        table = aligned([self._columns(), *self._rows()], "right")
+        return "\n".join([self._headline(), *self.verdict[1:], table])
 
     __repr__ = __str__
-
-    def __rich__(self) -> Table:
-        return rich_table(" ".join(self.verdict) or self._headline(), self._columns(), self._rows())
 
     def _repr_html_(self) -> str:
         if not self.verdict:
@@ -191,10 +184,6 @@ class Comparison:
             )
             for key, count, places in self.hottest
         ]
-
-
-def _right_aligned(text: str, width: int) -> str:
-    return " " * (width - text_width(text)) + text
 
 
 @checking_keywords

@@ -6,13 +6,12 @@ import heapq
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal._base.arguments import BrokerId, broker_ids
 from pabal._base.guesses import guiding
-from pabal._base.libraries import library
 from pabal._base.plurals import counted
-from pabal.display import html_table, rich_table, size_text, text_table
+from pabal.display import html_table, size_text, text_table
 from pabal.partitioning.capacity import BrokerLoad, Layout
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
 from pabal.partitioning.filling import Filling, amount_text, filling_from, filling_of
@@ -32,9 +31,6 @@ from pabal.partitioning.members import GroupPlan, MemberLoad, Rebalance
 from pabal.partitioning.placing import Placed
 from pabal.partitioning.sheet import Sheet
 from pabal.partitioning.skew import HOT, is_hot_key, skew_of
-
-if TYPE_CHECKING:
-    from rich.table import Table
 
 __all__ = ["HOT", "Plan", "Spread", "is_hot_key", "plan_of", "skew_of", "spread_of", "with_plan"]
 
@@ -210,12 +206,6 @@ class Spread(_Planned):
         return "\n".join([*lines, *plan.notes])
 
     __repr__ = __str__
-
-    def __rich__(self) -> Table | str:
-        if self.members or self.brokers:
-            return library("rich.markup", "rich").escape(str(self))  # type: ignore[no-any-return]
-        rows = [(*row, bar) for row, bar in zip(self._rows(), self._bars(), strict=True)]
-        return rich_table(self._headline(), (*self._columns(), ""), rows)
 
     def _repr_html_(self) -> str:
         tables = [html_table(self._headline(), self._columns(), self._rows(), self._lengths())]

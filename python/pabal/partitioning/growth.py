@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
-from pabal.display import html_table, percent, rich_table
+from pabal.display import html_table, percent
 from pabal.partitioning.distribution import Spread, spread_of
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
 from pabal.partitioning.filling import Filling
@@ -16,9 +16,6 @@ from pabal.partitioning.key_counts import Tally
 from pabal.partitioning.key_drawing import WIDTH, KeyBars
 from pabal.partitioning.placing import Choice, Placed, place
 from pabal.partitioning.sheet import Sheet
-
-if TYPE_CHECKING:
-    from rich.table import Table
 
 __all__ = ["Growth", "changed_homes", "growth_of"]
 
@@ -92,9 +89,6 @@ class Growth(Drawn):
         )
 
     __repr__ = __str__
-
-    def __rich__(self) -> Table:
-        return rich_table(self._headline(), _COLUMNS, self._rows())
 
     def _repr_html_(self) -> str:
         return above_table(self.svg, html_table(self._headline(), _COLUMNS, self._rows()))
