@@ -224,7 +224,8 @@ void bind_arrow_batch(py::module_& module) {
         .def_property_readonly("data_bytes", &Batch::data_bytes, "Bytes of all keys and values.")
         .def("__arrow_c_schema__", &Batch::schema)
         .def("__arrow_c_array__", &Batch::array, py::arg("requested_schema") = py::none())
-        .def("__arrow_c_stream__", &Batch::stream, py::arg("requested_schema") = py::none());
+        .def("__arrow_c_stream__", &Batch::stream, py::arg("requested_schema") = py::none())
+        .attr("__module__") = "pabal";
 }
 
 }  // namespace pabal::bindings

@@ -244,7 +244,8 @@ void bind_bulk_delivery(py::module_& module) {
                      "its result()");
              })
         .def("__len__", &BulkDelivery::size)
-        .def("__repr__", &bulk_delivery_repr);
+        .def("__repr__", &bulk_delivery_repr)
+        .attr("__module__") = "pabal";
     module.def("ordered_delivery", [] {
         BulkDelivery delivery;
         delivery.keep_order();

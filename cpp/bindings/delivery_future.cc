@@ -358,7 +358,7 @@ void bind_delivery_future(py::module_& module) {
                                   {Py_tp_getset, members},
                                   {Py_tp_doc, const_cast<char*>("The delivery of one record.")},
                                   {0, nullptr}};
-    static PyType_Spec spec = {"pabal._core.DeliveryFuture", sizeof(Future), 0,
+    static PyType_Spec spec = {"pabal.DeliveryFuture", sizeof(Future), 0,
                                Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION, slots};
     PyObject* type = PyType_FromSpec(&spec);
     if (type == nullptr) throw py::error_already_set();
