@@ -10,6 +10,12 @@ from support.clients_world import eventually, fresh
 DELAY = "share.release.backoff.mode"
 ISOLATION = "share.isolation.level"
 TOPIC = "errors.deadletterqueue.topic.name"
+WAIVERS = {
+    "since": "latest",
+    "dead_letters": False,
+    "isolation_level": "read_uncommitted",
+    "retry_delay": 0,
+}
 
 
 def plain_queue(office, **arguments):
@@ -124,9 +130,21 @@ def group_with(cluster, *operations):
     [
         ((), {}, "would skip .* DESCRIBE_CONFIGS on group"),
         ((), {"dead_letters": False}, "would skip .* DESCRIBE_CONFIGS on group"),
-        ((), {"since": "latest"}, "would drop .* DESCRIBE_CONFIGS on group .* dead_letters=False"),
+        (
+            (),
+            {**WAIVERS, "dead_letters": None},
+            "would drop .* DESCRIBE_CONFIGS on group .* dead_letters=False",
+        ),
         (("describe_configs",), {}, "would drop .* ALTER_CONFIGS on group .* dead_letters=False"),
         (("describe_configs",), {"dead_letters": False}, "would skip .* ALTER_CONFIGS on group"),
+        *(
+            (rights, WAIVERS | {name: None}, message)
+            for rights in [(), ("describe_configs",)]
+            for name, message in [
+                ("isolation_level", 'would run .* aborted .* isolation_level="read_uncommitted"$'),
+                ("retry_delay", "would retry .* retry_delay=0$"),
+            ]
+        ),
         (("alter_configs",), {}, r"would drop .* on topic dlq\..* dead_letters=False"),
     ],
 )
@@ -147,9 +165,14 @@ def test_a_worker_with_few_rights_starts_in_a_group_that_is_set_up(secured, righ
 
 
 @pytest.mark.parametrize("rights", [(), ("describe_configs",)])
-def test_a_worker_that_accepts_both_losses_needs_no_further_right(secured, rights):
+def test_a_worker_that_accepts_all_risks_needs_no_further_right(secured, rights):
     group = group_with(secured, *rights)
-    with secured.queue(
-        "mails", group=group, user="ann", since="latest", dead_letters=False
-    ) as queue:
+    with secured.queue("mails", group=group, user="ann", **WAIVERS) as queue:
         assert drain(queue) == []
+
+
+def test_an_existing_group_does_not_skip_the_jobs_of_a_further_topic(secured):
+    group = group_with(secured, "describe_configs")
+    secured.group(group).reset(secured.create_topic(fresh()), to="earliest", share=True)
+    with pytest.raises(errors.KafkaError, match=r"would skip .* ALTER_CONFIGS on group"):
+        secured.queue("mails", group=group, user="ann", dead_letters=False)

@@ -28,6 +28,12 @@ from pabal.queues.setting_names import (
 
 # These would change the work of a group that exists. The delay grows from a second to a minute.
 _FOR_NEW_GROUPS = {DELAY: "exponential", ISOLATION: "read_committed"}
+# What a group does without a default, and the argument that accepts it.
+_RISKS = {
+    START: ("skip the jobs that wait for it", 'auto_offset_reset="latest"'),
+    ISOLATION: ("run the jobs of aborted transactions", 'isolation_level="read_uncommitted"'),
+    DELAY: ("retry failed jobs at once", "retry_delay=0"),
+}
 # The listing without any default. Unlike an empty value, it shows that a queue has set the group
 # up.
 _NOTHING = "nothing"
@@ -68,7 +74,7 @@ def give(
     """Give a group the defaults for what is neither ``chosen`` nor set, and return them.
 
     While some nodes run Kafka, the group gets only Kafka's settings. It raises an error if the
-    group would skip or drop jobs, because the brokers or the user's rights do not allow a default.
+    group would skip, drop or run the wrong jobs, because a default cannot be stored.
     """
 
     def describe() -> dict[str, ConfigEntry]:
@@ -102,20 +108,19 @@ def give(
         if values:
             clients.admin.alter_configs("group", group, values)
     except errors.GroupAuthorizationFailedError as error:
-        if is_new and START in values:
-            raise skipping(group, error) from None
-        if is_new and (lacking := sorted(values.keys() - {DEFAULTS})):
-            _log.warning("the new group %s lacks %s: %s", group, " and ".join(lacking), error)
+        check_waived(group, values, error)
         return {}
     return values
 
 
-def skipping(group: str, error: errors.KafkaError) -> errors.KafkaError:
-    """Return the error for a worker that may not set its new group up."""
-    return type(error)(
-        f"the new group {group} would skip the jobs that wait for it: {error}; grant that right, "
-        "or start the group's first worker as a user who has it"
-    )
+def check_waived(group: str, lacking: Collection[str], error: errors.KafkaError) -> None:
+    """Refuse a worker that may not store these defaults, if jobs would be at risk without them."""
+    if risks := [risk for name, risk in _RISKS.items() if name in lacking]:
+        harms, waivers = zip(*risks, strict=True)
+        raise type(error)(
+            f"group {group} would {', and '.join(harms)}: {error}; grant that right, or start the "
+            f"group's first worker as a user who has it. To accept that, pass {', '.join(waivers)}"
+        ) from None
 
 
 def dropping(group: str, error: Exception) -> Exception:

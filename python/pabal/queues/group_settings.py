@@ -44,6 +44,7 @@ from pabal.queues.setting_names import (
 )
 
 _OFF = ("", "none")  # Values that ask for nothing, and that brokers without the setting fulfil.
+_KAFKAS_OWN = (*_OFF, "latest", "read_uncommitted")  # A group has them without any setting.
 _BROKER_SECONDS = 5.0  # For one broker, which may have died since it was listed.
 
 _log = logging.getLogger("pabal")
@@ -185,11 +186,11 @@ def _check_unseen(
     group: str, wishes: Mapping[str, Wish], is_new: bool, error: errors.KafkaError
 ) -> None:
     """Let a worker that may not read the group's settings rely on a user who has set them."""
-    accepted = {name for name, wish in wishes.items() if wish.value in ("", "latest")}
+    accepted = {name for name, wish in wishes.items() if wish.value in _KAFKAS_OWN}
     if wishes.keys() - accepted:
         raise error
-    if is_new and START not in accepted:
-        raise defaults.skipping(group, error) from None
+    if is_new:
+        defaults.check_waived(group, {START, ISOLATION, DELAY} - accepted, error)
     if DEAD_LETTER_TOPIC in accepted:
         return
     if is_new:
