@@ -1,10 +1,10 @@
 #include <pybind11/stl.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "bindings/bind.h"
@@ -37,14 +37,57 @@ client::ShareConsumer::Options share_options(const std::string& bootstrap,
     return out;
 }
 
+// Returns a record's place, and what tells it from one that has replaced it there. They are bytes,
+// because Python remembers their hash.
+py::bytes identity_of(const client::AcquiredRecord& one, std::int64_t timestamp) {
+    const client::Receipt& receipt = one.receipt;
+    const std::array<std::int64_t, 5> parts{
+        static_cast<std::int64_t>(std::hash<TopicId>{}(receipt.partition.topic)),
+        receipt.partition.partition.value(), receipt.offset.value(), one.record.batch->leader_epoch,
+        timestamp};
+    return {reinterpret_cast<const char*>(parts.data()), sizeof parts};
+}
+
+// Returns the `_Delivery` of _core.pyi for each record. It has copies, because a record keeps its
+// whole batch in memory.
+py::list deliveries(const std::vector<client::AcquiredRecord>& taken) {
+    const py::str topic("topic"), timestamp_type("timestamp_type"), headers("headers");
+    const auto bytes = [](const std::uint8_t* data, std::int32_t size) -> py::object {
+        if (size < 0) return py::none();
+        return py::bytes(reinterpret_cast<const char*>(data), static_cast<std::size_t>(size));
+    };
+    py::list all;
+    const client::FetchedBatch* batch = nullptr;
+    py::object batch_topic, batch_timestamp_type;
+    for (const client::AcquiredRecord& one : taken) {
+        const py::object record = first_record(one.record, {});
+        const auto [own_batch, parts] = record_parts(record);
+        if (std::exchange(batch, own_batch) != own_batch) {
+            batch_topic = record.attr(topic);
+            batch_timestamp_type = record.attr(timestamp_type);
+        }
+        const py::capsule receipt(new client::Receipt(one.receipt), nullptr, [](PyObject* ended) {
+            delete static_cast<client::Receipt*>(PyCapsule_GetPointer(ended, nullptr));
+        });
+        all.append(
+            py::make_tuple(batch_topic, batch->partition.value(), parts.offset, parts.timestamp,
+                           batch_timestamp_type, batch->leader_epoch,
+                           bytes(parts.key, parts.key_size), bytes(parts.value, parts.value_size),
+                           parts.header_count == 0 ? py::tuple() : py::tuple(record.attr(headers)),
+                           one.delivery_count, one.receipt.was_abandoned,
+                           identity_of(one, parts.timestamp), receipt));
+    }
+    return all;
+}
+
 // Any number of threads may use it at once.
 class ShareConsumer {
 public:
     ShareConsumer(const std::string& bootstrap, const py::dict& options)
         : ShareConsumer(share_options(bootstrap, options)) {}
 
-    // Returns triples of a record, its delivery count and its receipt. While it waits, it calls
-    // `goes_on` at short intervals, and returns an empty list once that returns false.
+    // While it waits, it calls `goes_on` at short intervals, and returns an empty list once that
+    // returns false.
     py::list poll(double timeout, std::size_t most, const py::function& goes_on) {
         const Instant deadline = embedded::Producer::now() + duration(timeout);
         client::AcquiredRecords::Poll poll(&own_records(), most, deadline);
@@ -61,21 +104,19 @@ public:
             if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::list();
         }
     }
-    // Acknowledges a record. Returns the sequence number of this decision, by which the caller can
-    // wait for the broker's response, and how many earlier decisions the brokers have refused.
-    std::pair<std::uint64_t, std::uint64_t> decide(const client::Receipt& receipt, std::int8_t type,
-                                                   std::optional<std::int32_t> delay_ms) {
-        const std::uint64_t refused = refused_count();
-        own_records().decide({receipt,
+    void decide(const py::capsule& receipt, std::int8_t type, std::int32_t delay_ms) {
+        own_records().decide({*receipt.get_pointer<client::Receipt>(),
                               static_cast<client::Acknowledgement>(type),
-                              {.delay_ms = delay_ms.value_or(-1)}});
-        return {last_wish(), refused};
+                              {.delay_ms = delay_ms}});
     }
-    void give_back(const client::Receipt& receipt) {
-        own_records().decide({receipt, client::Acknowledgement::release, {.is_unstarted = true}});
+    void give_back(const py::capsule& receipt) {
+        own_records().decide({*receipt.get_pointer<client::Receipt>(),
+                              client::Acknowledgement::release,
+                              {.is_unstarted = true}});
     }
     void renew() { own_records().request_renewal(); }
     std::uint64_t last_wish() { return own_records().last_wish(); }
+    std::uint64_t last_settled() { return own_records().last_settled(); }
     bool await_settled(std::uint64_t wish, double timeout) {
         client::AcquiredRecords& records = own_records();
         const Released released;
@@ -100,16 +141,6 @@ private:
         consumer_.check_process();
         return *consumer_->records();
     }
-    static py::list deliveries(const std::vector<client::AcquiredRecord>& taken) {
-        const py::list records;
-        py::list triples;
-        for (const client::AcquiredRecord& one : taken) {
-            append_records(one.record, {}, records.ptr());
-            triples.append(
-                py::make_tuple(records[records.size() - 1], one.delivery_count, one.receipt));
-        }
-        return triples;
-    }
 
     const std::shared_ptr<client::Outages> outages_;
     Owned<embedded::ShareConsumer> consumer_;
@@ -118,17 +149,15 @@ private:
 }  // namespace
 
 void bind_share_consumer(py::module_& module) {
-    py::class_<client::Receipt>(module, "Receipt")
-        .def_readonly("was_abandoned", &client::Receipt::was_abandoned);
     py::class_<ShareConsumer>(module, "ShareConsumer")
         .def(py::init<const std::string&, const py::dict&>(), py::arg("bootstrap_servers"),
              py::arg("options"))
         .def("poll", &ShareConsumer::poll, py::arg("timeout"), py::arg("most"), py::arg("goes_on"))
-        .def("decide", &ShareConsumer::decide, py::arg("receipt"), py::arg("type"),
-             py::arg("delay_ms") = py::none())
-        .def("give_back", &ShareConsumer::give_back, py::arg("receipt"))
+        .def("decide", &ShareConsumer::decide)
+        .def("give_back", &ShareConsumer::give_back)
         .def("renew", &ShareConsumer::renew)
         .def("last_wish", &ShareConsumer::last_wish)
+        .def("last_settled", &ShareConsumer::last_settled)
         .def("await_settled", &ShareConsumer::await_settled, py::arg("wish"), py::arg("timeout"))
         .def("refused_count", &ShareConsumer::refused_count)
         .def("take_warnings", &ShareConsumer::take_warnings)

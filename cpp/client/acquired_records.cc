@@ -74,6 +74,11 @@ std::uint64_t AcquiredRecords::last_wish() {
     return last_wish_;
 }
 
+std::uint64_t AcquiredRecords::last_settled() {
+    const std::lock_guard lock(mutex_);
+    return last_settled_;
+}
+
 bool AcquiredRecords::await_settled(std::uint64_t wish, Duration limit) {
     std::unique_lock lock(mutex_);
     if (last_settled_ >= wish) return true;

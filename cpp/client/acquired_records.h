@@ -84,7 +84,9 @@ public:
     void request_renewal();
     // Returns the number of the last decision or request for a renewal. They are counted together.
     std::uint64_t last_wish();
-    // Waits at most `limit` until the brokers have answered all up to that one. Returns true if so.
+    // Returns the number up to which the brokers have answered all.
+    std::uint64_t last_settled();
+    // Waits at most `limit` until the brokers have answered all up to this one. Returns true if so.
     bool await_settled(std::uint64_t wish, Duration limit);
     // Returns how many decisions have had no effect so far.
     std::uint64_t refused_count();

@@ -792,7 +792,7 @@ class Queue(_Client[queue_client.QueueClient]):
     """`pabal.Queue` for asyncio. Its jobs are the same: their decisions never wait.
 
     Create it in a coroutine, as it belongs to the running event loop. It sets the group up at the
-    start of ``async with``, or in the first call. Deserializers run in other threads.
+    start of ``async with``, or in the first call. Your own deserializers run in other threads.
 
     Examples
     --------
@@ -842,7 +842,7 @@ class Queue(_Client[queue_client.QueueClient]):
         concurrency: int = 1,
         until_empty: bool = False,
     ) -> None:
-        """Await ``function(job)`` within ``with job:`` for each job, each in a task of its own.
+        """Await ``function(job)`` within ``with job:`` for each job. Jobs take turns in tasks.
 
         See `pabal.Queue.run`. A job that exceeds ``job_timeout`` is cancelled. Cancelling this call
         cancels and releases the running jobs, which costs each a try, while `stop` lets them

@@ -22,8 +22,6 @@ def test_a_job_whose_send_fails_is_tried_again(cluster, topic, producer):
 def test_jobs_taken_ahead_do_not_wait_for_a_slow_one_nor_lose_a_try(
     cluster, topic, producer, monkeypatch
 ):
-    monkeypatch.setattr("pabal.queues.schedule._QUICK_RATE", 1)
-    monkeypatch.setattr("pabal.queues.schedule._QUICK_STREAK", 1)
     monkeypatch.setattr("pabal.queues.schedule._AHEAD_SECONDS", 1)
     producer.send_many(topic, [b"v"] * 3000).result()
     jobs = []
@@ -47,11 +45,8 @@ def test_jobs_taken_ahead_do_not_wait_for_a_slow_one_nor_lose_a_try(
 
 
 def test_a_distant_broker_does_not_keep_a_quick_function_from_taking_jobs_ahead(
-    cluster, topic, producer, monkeypatch
+    cluster, topic, producer
 ):
-    monkeypatch.setattr("pabal.queues.schedule._QUICK_RATE", 70)
-    monkeypatch.setattr("pabal.queues.schedule._AHEAD_SECONDS", 1)
-    monkeypatch.setattr("pabal.queues.schedule._QUICK_STREAK", 1)
     producer.send_many(topic, [b"v"] * 500).result()
     held_counts = []
 

@@ -47,8 +47,6 @@ class _Handover:
 class RecordWork:
     """The `Work` of a consumer, and the `Taker` of its records."""
 
-    needs_own_tasks = False
-
     def __init__(
         self, feed: Callable[[Taker], Feed], plan: Plan, progress: Progress, run: Control
     ) -> None:

@@ -113,9 +113,6 @@ class Tasks:
         current_sends.set(sends := Sends())
         context = copy_context()
         while (item := run.next(worker)) is not None:
-            if run.work.needs_own_tasks:
-                await self._call_in_own_task(item)
-                continue
             self._calls[item] = task
             ending = await self._call(item, sends)
             if ending == "cancelled" or _has_changed(context):
@@ -127,14 +124,6 @@ class Tasks:
             if monotonic() > turn_ends:
                 await asyncio.sleep(0)
                 turn_ends = monotonic() + TURN_SECONDS
-
-    async def _call_in_own_task(self, item: object) -> None:
-        current_sends.set(sends := Sends())
-        task = self._calls[item] = self._loop.create_task(self._call(item, sends))
-        try:
-            await task
-        except asyncio.CancelledError as error:  # Before the call has begun.
-            self._run.work.calls.conclude(item, error, None)
 
     async def _call(self, item: object, sends: Sends) -> Literal["cancelled", "sent", None]:
         run, calls = self._run, self._run.work.calls

@@ -122,10 +122,6 @@ class Work(Protocol[T]):
     def client(self) -> Stoppable:
         """The consumer or the queue."""
 
-    @property
-    def needs_own_tasks(self) -> bool:
-        """Whether each call of a coroutine function gets a new task."""
-
     def step(self) -> bool:
         """Settle what has ended, and wait briefly for more. Return False if the run is complete."""
 

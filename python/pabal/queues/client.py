@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
-from itertools import count
 from typing import Any
 
 from pabal import _core
@@ -40,6 +39,7 @@ from pabal.queues.job import Job
 from pabal.queues.rules import Rules
 from pabal.queues.setting_names import DEAD_LETTER_TOPIC
 from pabal.serializers import (
+    FORMATS,
     Deserializer,
     Format,
     RegistryUnavailableError,
@@ -107,10 +107,12 @@ class QueueClient:
         value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
         self._read_key = record_deserializer(key_deserializer, "key")
         self._read_value = record_deserializer(value_deserializer, "value")
-        self.deserializes = key_deserializer is not None or value_deserializer is not None
+        harmless = [None, *(deserializer for _, deserializer in FORMATS.values())]
+        # Whether a deserializer may wait, for example for a schema registry.
+        self.may_wait = key_deserializer not in harmless or value_deserializer not in harmless
         # Python enforces job_timeout. The core's limit is a backstop for a frozen interpreter, and
         # is longer because a job may first have to wait for its turn.
-        longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.deserializes else 0)
+        longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.may_wait else 0)
         options = resolve("Queue", _NAMES, config)
         check_may_change(config, f"a queue, which joins group {self.group},")
         self.spans = spans_of(tracing, self.bootstrap, options["client_id"], self.group)
@@ -220,7 +222,7 @@ class QueueClient:
 
         While the registry is down, it tries again until the queue stops or ``goes_on`` says so.
         """
-        failures = count(1)
+        failures = 0
         try:
             while self.jobs.restart(job):
                 try:
@@ -228,7 +230,8 @@ class QueueClient:
                     return self.jobs.is_open(job)
                 except RegistryUnavailableError as error:
                     self.jobs.pause(job)
-                    if not self._await_retry(error, next(failures), goes_on):
+                    failures += 1
+                    if not self._await_retry(error, failures, goes_on):
                         self.hand_back([job])
                         break
         except BaseException:
@@ -255,12 +258,11 @@ class QueueClient:
 
     def _deserialize(self, job: Job) -> None:
         key, value, _ = job._as_sent
-        place = (job.topic, job.partition, job.offset)
         try:
             if self._read_key is not None:
-                job.key = self._read_key(key, *place)
+                job.key = self._read_key(key, job.topic, job.partition, job.offset)
             if self._read_value is not None:
-                job.value = self._read_value(value, *place)
+                job.value = self._read_value(value, job.topic, job.partition, job.offset)
         except SerializationError as error:
             if self.spans is not None:
                 self.spans.note_unreadable(job, error)

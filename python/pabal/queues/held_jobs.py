@@ -11,13 +11,12 @@ import math
 import threading
 from collections import OrderedDict
 from collections.abc import Sequence
-from itertools import takewhile
 
 from pabal import _core
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic
+from pabal._base.real_time import monotonic, time_until
 from pabal.queues import dead_letters
-from pabal.queues.job import Decision, Identity, Job
+from pabal.queues.job import ACCEPTED, Decision, Job
 from pabal.queues.redeliveries import Redeliveries
 from pabal.queues.rules import Rules
 
@@ -51,42 +50,38 @@ class HeldJobs:
         self._lock = threading.RLock()  # Quicker than its condition, for the steps of each job.
         self._changed = threading.Condition(self._lock)
         self._redeliveries = Redeliveries(core)
-        self._locked: dict[Identity, Job] = {}  # Until the core has the decision.
+        self._locked: dict[bytes, Job] = {}  # Until the core has the decision.
         self._open: dict[Job, None] = {}
-        self._timed: dict[Job, None] = {}  # Those that are not paused, by their deadlines.
         self._kept: OrderedDict[Job, None] = OrderedDict()  # Those that no caller has seen.
         self._failed: list[tuple[Job, Decision]] = []  # They are about to be given up.
         self._given_up_count = 0
         self._is_watched = False
 
-    def add(
-        self, deliveries: list[tuple[_core.Record, int, _core.Receipt]], is_run: bool
-    ) -> list[Job]:
+    def add(self, deliveries: list[_core._Delivery], is_run: bool) -> list[Job]:
         """Return jobs for what the core has polled. Their time begins now, except in a run.
 
         A try that this worker has begun is not returned again: it goes on under the new lock. In a
         run, that also holds for a later try, which would otherwise run beside the earlier one.
         """
-        jobs = []
+        jobs = {(job := Job(delivery, self))._identity: job for delivery in deliveries}
         with self._changed:
-            for record, delivery_count, receipt in deliveries:
-                job = Job(record, delivery_count, receipt, self)
-                begun = self._locked.get(job._identity)
-                if begun is not None and (is_run or begun.delivery_count == job.delivery_count):
+            for identity in jobs.keys() & self._locked.keys():
+                job, begun = jobs[identity], self._locked[identity]
+                if is_run or begun.delivery_count == job.delivery_count:
                     begun._receipt, begun.delivery_count = job._receipt, job.delivery_count
-                elif (decision := self._redeliveries.lost_decision(job)) is not None:
-                    self._redeliveries.send(job, decision)
-                else:
-                    job._is_suspect = self._redeliveries.is_suspect(job)
-                    self._locked[job._identity] = job
-                    self._open[job] = None
-                    if not is_run:
-                        self.restart(job)
-                    jobs.append(job)
+                    del jobs[identity]
+            for job, decision in self._redeliveries.lost_decisions(jobs).items():
+                self._redeliveries.send(jobs.pop(job._identity), decision)
+            deadline = math.inf if is_run else monotonic() + self.job_timeout
+            for job in jobs.values():
+                job._deadline = deadline
+                job._is_suspect = job.delivery_count > 1 and self._redeliveries.is_suspect(job)
+            self._locked |= jobs
+            self._open |= dict.fromkeys(jobs.values())
             if jobs and not self._is_watched:
                 threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
                 self._is_watched = True
-        return jobs
+        return list(jobs.values())
 
     def keep(self, jobs: Sequence[Job]) -> None:
         """Keep jobs that no caller has seen for `take_kept`, at most for ``job_timeout``."""
@@ -98,7 +93,8 @@ class HeldJobs:
     def take_kept(self, most: int) -> list[Job]:
         """Return the first of those jobs."""
         with self._changed:
-            return [self._kept.popitem(last=False)[0] for _ in range(min(most, len(self._kept)))]
+            jobs = [self._kept.popitem(last=False)[0] for _ in range(min(most, len(self._kept)))]
+            return list(filter(self.restart, jobs))
 
     def give_back_kept(self) -> None:
         """Leave those jobs to other workers, which costs them no try."""
@@ -113,20 +109,13 @@ class HeldJobs:
 
     def restart(self, job: Job) -> bool:
         """Let a job's time begin anew, and return whether it is still open."""
-        with self._lock:
-            if is_open := job in self._open:
-                self._timed.pop(job, None)
-                job._deadline = monotonic() + self.job_timeout
-                self._timed[job] = None
-            return is_open
+        job._deadline = monotonic() + self.job_timeout
+        return job in self._open
 
     def pause(self, job: Job) -> bool:
         """Stop a job's time until `restart`, and return whether it is still open."""
-        with self._changed:
-            if is_open := job in self._open:
-                job._deadline = math.inf
-                self._timed.pop(job, None)
-            return is_open
+        job._deadline = math.inf
+        return job in self._open
 
     @property
     def open_count(self) -> int:
@@ -192,7 +181,6 @@ class HeldJobs:
             for job in self._open:
                 job._lapse = "its queue was closed"
             self._open.clear()
-            self._timed.clear()
             self._changed.notify_all()
             if not self.await_letters(timeout):
                 letters = counted(len(self._failed), "dead letter")
@@ -200,7 +188,7 @@ class HeldJobs:
         self.rules.close()
 
     def _give_back(self, job: Job) -> None:
-        for jobs in (self._kept, self._open, self._timed):
+        for jobs in (self._kept, self._open):
             jobs.pop(job, None)
         self._unlock(job)
         self._core.give_back(job._receipt)
@@ -226,10 +214,10 @@ class HeldJobs:
         """End a try. The job stays open until the decision is sent, so this can be repeated."""
         if job._lapse is None:
             job._outcome = decision.outcome
-        self._timed.pop(job, None)
         has_failed = decision.outcome != "accepted" and self.rules.tries is not None
         if not (has_failed and self._is_final_failure(job, decision)):
-            self._send(job, decision)
+            self._unlock(job)
+            self._redeliveries.send(job, decision)
         elif (job, decision) not in self._failed[-1:]:
             self._failed.append((job, decision))
             self._changed.notify_all()
@@ -254,10 +242,10 @@ class HeldJobs:
         while True:
             with self._changed:
                 if not self._failed:
-                    first = next(iter(self._timed), None)
-                    left = self.job_timeout if first is None else first.time_left()
-                    self._changed.wait(min(left, _LONGEST_PAUSE))
-                for job in list(takewhile(lambda job: not job.time_left(), self._timed)):
+                    first = min((job._deadline for job in self._open), default=math.inf)
+                    self._changed.wait(min(time_until(first), self.job_timeout, _LONGEST_PAUSE))
+                now = monotonic()
+                for job in [job for job in self._open if job._deadline <= now]:
                     self.check_time(job)
                 failed = list(self._failed)
                 if not failed and not self._open:
@@ -291,7 +279,7 @@ class HeldJobs:
         for (job, reason), error in zip(letters, errors, strict=True):
             if error is None:
                 _log.error("%s is now a dead letter in %s: %s", job._name(), writer.topic, reason)
-                self._send(job, Decision("accepted"))
+                self._send(job, ACCEPTED)
             elif (failure := dead_letters.stop_after(error, job, writer.topic)) is not None:
                 _log.error("%s", failure)
                 with self._lock:

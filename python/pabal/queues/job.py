@@ -18,29 +18,23 @@ from pabal.errors import UnsupportedVersionError
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from pabal._core import Receipt, Record
+    from pabal._core import _Delivery
 
 Outcome = Literal["accepted", "released", "rejected"]
-# A record's topic, partition and offset, and a hash that tells it from one that replaced it there.
-Identity = tuple[str, int, int, int]
 
-_CODES = {"accepted": 1, "released": 2, "rejected": 3}
+#: The acknowledgements in the protocol.
+CODES = {"accepted": 1, "released": 2, "rejected": 3}
 
 
 class Decision(NamedTuple):
-    """The end of a try. ``delay_ms`` replaces the group's delay for a released job."""
+    """The end of a try. Unless it is negative, ``delay_ms`` replaces the group's delay."""
 
     outcome: Outcome
     reason: str = ""
-    delay_ms: int | None = None
-
-    @property
-    def code(self) -> int:
-        """The acknowledgement in the protocol."""
-        return _CODES[self.outcome]
+    delay_ms: int = -1
 
 
-_ACCEPTED = Decision("accepted")
+ACCEPTED = Decision("accepted")
 
 
 def delay_milliseconds(duration: Duration, name: str) -> int:
@@ -85,25 +79,25 @@ class Job(Connected):
     b'to ann' 1
     """
 
-    def __init__(
-        self, record: Record, delivery_count: int, receipt: Receipt, holder: Holder
-    ) -> None:
-        # Copies, because a record keeps its whole batch in memory.
-        self.topic: str = record.topic
-        self.partition: int = record.partition
-        self.offset: int = record.offset
-        self.timestamp: int = record.timestamp
-        self.timestamp_type: str = record.timestamp_type
-        self.leader_epoch: int = record.leader_epoch
-        self.key: Any = record.key
-        self.value: Any = record.value
-        self.headers: list[tuple[str, bytes | None]] = record.headers
-        self.delivery_count = delivery_count
-        self._as_sent = (self.key, self.value, tuple(self.headers))
-        content = hash((self.timestamp, self.leader_epoch, self.key, self.value))
-        self._identity: Identity = (self.topic, self.partition, self.offset, content)
+    def __init__(self, delivery: _Delivery, holder: Holder) -> None:
+        (
+            self.topic,
+            self.partition,
+            self.offset,
+            self.timestamp,
+            self.timestamp_type,
+            self.leader_epoch,
+            self.key,
+            self.value,
+            headers,
+            self.delivery_count,
+            self._was_abandoned,  # Its previous try; None if the brokers are not pabal's.
+            self._identity,  # The same for all tries.
+            self._receipt,
+        ) = delivery
+        self.headers: list[tuple[str, bytes | None]] = list(headers)
+        self._as_sent = (self.key, self.value, headers)
         self._is_suspect = False  # Whether the previous try may have killed its worker.
-        self._receipt = receipt
         self._holder = holder
         self._deadline = math.inf  # When `job_timeout` ends, by `monotonic`.
         self._outcome: Outcome | None = None  # The caller's decision.
@@ -117,7 +111,7 @@ class Job(Connected):
         RuntimeError
             If it is decided already. The same holds for `release` and `reject`.
         """
-        self._holder.decide(self, _ACCEPTED)
+        self._holder.decide(self, ACCEPTED)
 
     def release(
         self, reason: str = "released by the worker", *, delay: Duration | None = None
@@ -144,9 +138,9 @@ class Job(Connected):
         ...     queue.poll(timeout=0.1)
         []
         """
-        delay_ms = None if delay is None else delay_milliseconds(delay, "delay")
+        delay_ms = -1 if delay is None else delay_milliseconds(delay, "delay")
         # Only brokers that support delays report whether a job was abandoned.
-        if delay_ms and self._receipt.was_abandoned is None:
+        if delay_ms > 0 and self._was_abandoned is None:
             raise UnsupportedVersionError(
                 "these brokers cannot delay one job: leave delay out, or use brokers of pabal"
             )

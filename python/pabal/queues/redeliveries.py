@@ -7,51 +7,61 @@ delivery count, while the old leader refuses the decisions on them.
 from __future__ import annotations
 
 from itertools import islice
+from typing import TypeVar
 
 from pabal import _core
 from pabal._base.real_time import monotonic
-from pabal.queues.job import Decision, Identity, Job
+from pabal.queues.job import CODES, Decision, Job
 
-_FEWEST = 1_024  # Entries at which the confirmed decisions are forgotten.
+T = TypeVar("T")
+
 _MOST = 65_536
 _LIFETIME_SECONDS = 300.0
 
-# A decision, the core's number for it, the core's count of refusals before it, and its time.
-_Sent = tuple[Decision, int, int, float]
+_Sent = dict[bytes, tuple[int, Decision]]  # The try and the decision, by the job's identity.
 
 
 class Redeliveries:
-    """The recent decisions of one queue, in bounded memory. The caller keeps other threads out."""
+    """The recent decisions of one queue, in bounded memory. The caller keeps other threads out.
+
+    The decisions between two fetches are confirmed together, if the brokers have answered all of
+    them, and refused none. A confirmed job comes again only on purpose, after a reset of the group.
+    """
 
     def __init__(self, core: _core.ShareConsumer) -> None:
         self._core = core
-        self._sent: dict[tuple[Identity, int], _Sent] = {}
-        self._limit = _FEWEST
-        self._harmless: dict[Identity, int] = {}  # The last try that this worker has survived.
+        self._newer: _Sent = {}
+        self._older: _Sent = {}  # They wait for the answer to `_wish`.
+        self._wish = 0
+        self._refused_before = (0, 0)  # The core's count when the older and the newer began.
+        self._doubtful: dict[bytes, tuple[int, Decision, float]] = {}  # With their expiry.
+        self._harmless: dict[bytes, int] = {}  # The last try that this worker has survived.
 
     def send(self, job: Job, decision: Decision) -> None:
         """Pass a decision on to the brokers, and remember it."""
-        wish, refused_count = self._core.decide(job._receipt, decision.code, decision.delay_ms)
-        self._sent[job._identity, job.delivery_count] = decision, wish, refused_count, monotonic()
-        if len(self._sent) >= self._limit:
-            self._forget_confirmed()
-        if decision.outcome == "released":
+        outcome, _, delay_ms = decision
+        self._newer[job._identity] = job.delivery_count, decision
+        self._core.decide(job._receipt, CODES[outcome], delay_ms)
+        if outcome == "released":
             self._harmless[job._identity] = job.delivery_count
-            if len(self._harmless) > _MOST:
-                self._harmless = dict(islice(self._harmless.items(), _MOST // 2, None))
+            self._harmless = _bounded(self._harmless)
 
-    def lost_decision(self, job: Job) -> Decision | None:
-        """Return this worker's decision on the same try, unless the brokers have confirmed it.
-
-        A confirmed job comes again only on purpose, after a reset of the group.
-        """
-        sent = self._sent.pop((job._identity, job.delivery_count), None)
-        if sent is None:
-            return None
-        decision, wish, refused_count, time = sent
-        is_answered = self._core.await_settled(wish, 0)
-        is_confirmed = is_answered and refused_count == self._core.refused_count()
-        return None if is_confirmed or time < monotonic() - _LIFETIME_SECONDS else decision
+    def lost_decisions(self, jobs: dict[bytes, Job]) -> dict[Job, Decision]:
+        """Return this worker's unconfirmed decisions on the same tries as those of a fetch."""
+        for _ in range(2):
+            self._forget_confirmed()
+        now, sent = monotonic(), _Sent()
+        for identity in jobs.keys() & self._doubtful.keys():
+            count, decision, expiry = self._doubtful.pop(identity)
+            if now < expiry:
+                sent[identity] = count, decision
+        for recent in (self._older, self._newer):
+            sent |= {identity: recent.pop(identity) for identity in jobs.keys() & recent.keys()}
+        return {
+            jobs[identity]: decision
+            for identity, (count, decision) in sent.items()
+            if count == jobs[identity].delivery_count
+        }
 
     def is_suspect(self, job: Job) -> bool:
         """Return whether the previous try may have killed its worker.
@@ -59,16 +69,23 @@ class Redeliveries:
         Apache Kafka does not tell, so there only a try in this worker is known to be harmless.
         """
         has_survived = self._harmless.pop(job._identity, 0) >= job.delivery_count - 1
-        return not has_survived and job._receipt.was_abandoned is not False
+        return not has_survived and job._was_abandoned is not False
 
     def _forget_confirmed(self) -> None:
-        entries = list(self._sent.items())[-_MOST:]
-        _, (_, middle, _, _) = entries[len(entries) // 2]
-        answered = middle if self._core.await_settled(middle, 0) else 0
-        refused_count, oldest = self._core.refused_count(), monotonic() - _LIFETIME_SECONDS
-        self._sent = {
-            key: (decision, wish, refused_before, time)
-            for key, (decision, wish, refused_before, time) in entries
-            if (wish > answered or refused_before != refused_count) and time >= oldest
-        }
-        self._limit = max(_FEWEST, 2 * len(self._sent))
+        is_answered = self._core.last_settled() >= self._wish
+        if not is_answered and len(self._newer) < _MOST:
+            return
+        refused_count = self._core.refused_count()
+        if not is_answered or refused_count != self._refused_before[0]:
+            expiry = monotonic() + _LIFETIME_SECONDS
+            self._doubtful |= {identity: (*sent, expiry) for identity, sent in self._older.items()}
+            self._doubtful = _bounded(self._doubtful)
+        self._older, self._newer, self._wish = self._newer, {}, self._core.last_wish()
+        self._refused_before = self._refused_before[1], refused_count
+
+
+def _bounded(entries: dict[bytes, T]) -> dict[bytes, T]:
+    """Return the newer half if there are too many."""
+    if len(entries) <= 2 * _MOST:
+        return entries
+    return dict(islice(entries.items(), len(entries) - _MOST, None))

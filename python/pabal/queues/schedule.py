@@ -4,7 +4,8 @@ A job that kills its worker costs every job that the worker holds a try. Each of
 afterwards. So a suspect's last try runs alone, and jobs are taken one by one while the next might
 be such a try. A job that has only failed is no suspect, and holds up no other.
 
-A fetch costs more than a quick function, so such a run takes a few milliseconds of work ahead.
+A fetch costs more than a quick function, so such a run takes a few milliseconds of work ahead. The
+pace since the last fetch tells how much that is. Jobs that then wait behind a slow one go back.
 """
 
 from __future__ import annotations
@@ -16,8 +17,8 @@ from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
 
 _AHEAD_SECONDS = 0.01  # Of work.
-_QUICK_RATE = 500  # Jobs a second, from which fetching is a large part of the cost.
-_QUICK_STREAK = 500  # Jobs in a row that were first tries.
+_STALL_SECONDS = 0.05
+_GROWTH = 4  # Jobs ahead for each that has ended. A few quick ones say little about the next.
 _MOST_AHEAD = 256  # The workers of a partition share 2,000 locks.
 _SAFE_TRIES = 3  # The first try, one beside other suspects, and a last one alone.
 
@@ -40,49 +41,48 @@ class Schedule:
         self._alone: Job | None = None
         self._is_wary = True
         self._is_wound_down = False
-        self._streak = 0
-        self._ended_count = 0  # Since the last `elapsed`.
-        self._ahead_count = 0
+        self._gives_back = False  # Whether a job that has not begun can go back without harm.
+        self._are_first_tries = False  # The jobs of the last fetch.
+        self._fetched_at = 0.0
+        self._ended_count = 0  # Since then.
 
-    def wanted_count(self) -> int:
+    def wanted_count(self, now: float) -> int:
         """Return how many jobs to take now."""
         if self._last_tries or self._alone in self.running or (free := self._free()) <= 0:
             return 0
-        return 1 if self._is_wary else free + self._ahead_count
+        if self._is_wary or not (self._gives_back and self._are_first_tries):
+            return 1 if self._is_wary else free
+        worked = (now - self._fetched_at) * (len(self.running) + 1)
+        growth = _AHEAD_SECONDS / max(worked, _AHEAD_SECONDS / _GROWTH)
+        return free + min(int(self._ended_count * growth), _MOST_AHEAD)
 
     def safe_count(self, jobs: Sequence[Job]) -> int:
         """Return how many of a poll's jobs to keep. Only first tries wait, and beside no others."""
-        if all(job.delivery_count == 1 for job in jobs):
-            return len(jobs)
-        self._streak = self._ahead_count = 0
-        return self._free()
+        self._are_first_tries = {job.delivery_count for job in jobs} <= {1}
+        return len(jobs) if self._are_first_tries else self._free()
 
-    def add(self, jobs: Sequence[Job]) -> None:
+    def add(self, jobs: Sequence[Job], now: float) -> None:
         """Take the result of a poll."""
         rules = self._jobs.rules
+        tries_left = {job: rules.tries_after(job) for job in jobs if job._is_suspect}
         # The jobs of a dead worker come back together, so the first one speaks for the others.
-        self._is_wary = not jobs or any(
-            job._is_suspect and rules.tries_after(job) <= 1 for job in jobs
-        )
-        for job in jobs:
-            is_last = job._is_suspect and not rules.tries_after(job)
-            (self._last_tries if is_last else self._ready).append(job)
+        self._is_wary = not jobs or any(count <= 1 for count in tries_left.values())
+        self._last_tries += (job for job, count in tries_left.items() if not count)
+        self._ready += [job for job in jobs if tries_left.get(job, 1)]
         # Only pabal's brokers take an unstarted job back without counting a try.
-        gives_back = bool(jobs) and jobs[0]._receipt.was_abandoned is not None
-        is_safe = gives_back and (rules.tries or 0) >= _SAFE_TRIES
-        self._streak = self._streak + len(jobs) if is_safe else 0
+        is_pabal = bool(jobs) and jobs[0]._was_abandoned is not None
+        self._gives_back = is_pabal and (rules.tries or 0) >= _SAFE_TRIES
+        self._fetched_at, self._ended_count = now, 0
 
-    def elapsed(self, seconds: float) -> list[Job]:
-        """Follow the speed of the function, and return the jobs that should wait no longer."""
-        rate, self._ended_count = self._ended_count / seconds, 0
-        is_quick = rate >= _QUICK_RATE and self._streak >= _QUICK_STREAK
-        self._ahead_count = min(int(rate * _AHEAD_SECONDS), _MOST_AHEAD) if is_quick else 0
-        return [] if is_quick else [self._ready.pop() for _ in range(-self._free())]
+    def stalled(self, now: float) -> list[Job]:
+        """Return the jobs that should wait no longer."""
+        is_late = now - self._fetched_at >= _STALL_SECONDS
+        return [self._ready.pop() for _ in range(-self._free())] if is_late else []
 
     def can_begin(self) -> bool:
         """Return whether `begin` would return a job."""
         if self._ready:
-            is_left = self._is_wound_down and self._streak > 0
+            is_left = self._is_wound_down and self._gives_back
             return len(self.running) < self._concurrency and not is_left
         return bool(self._last_tries) and not self.running
 

@@ -63,8 +63,6 @@ async def run_in_tasks(
 class JobWork:
     """The `Work` of a queue."""
 
-    needs_own_tasks = True
-
     def __init__(
         self, queue: QueueClient, concurrency: int, until_empty: bool, run: Control
     ) -> None:
@@ -74,30 +72,25 @@ class JobWork:
         self._backlog = Backlog(queue) if until_empty else None
         self._run = run
         self._checked_at = monotonic()
-        self._starved_seconds = 0.0  # Since then, in which no job ran because of a fetch.
 
     def step(self) -> bool:
         """Take jobs if there is room, and return False if the group has finished all."""
         run, backlog = self._run, self._backlog
         goes_on = self._watch()
         with run.lock:
-            count = self.schedule.wanted_count() if goes_on else 0
-            is_starved = not self.schedule.running
+            count = self.schedule.wanted_count(monotonic()) if goes_on else 0
         if not count:
             run.wait(SLICE_SECONDS)
             return True
         timeout = POLL_SECONDS if backlog is None else backlog.wait()
-        began = monotonic()
         jobs = self._queue.take(timeout, count, self._watch, is_run=True)
-        if is_starved:
-            self._starved_seconds += monotonic() - max(began, self._checked_at)
         with run.lock:
             kept = self.schedule.safe_count(jobs)
         if kept < len(jobs):
             self._queue.jobs.give_back(jobs[kept:])
             self._queue.settle(BRIEF_END)
         with run.lock:
-            self.schedule.add(jobs[:kept])
+            self.schedule.add(jobs[:kept], monotonic())
             is_idle = not (jobs or self.schedule.running)
         return not (backlog is not None and is_idle and run.goes_on() and backlog.is_empty())
 
@@ -117,9 +110,7 @@ class JobWork:
         if self._run.errors:  # Such as SystemExit, after which the function is not called again.
             self._queue.hand_back([item])
             return None
-        if not self._queue.deserializes:
-            return item if self._queue.jobs.restart(item) else None
-        if not may_block.get():
+        if self._queue.may_wait and not may_block.get():
             raise WouldBlock(partial(self.prepare, item))
         try:
             return item if self._queue.prepare(item, self._run.goes_on) else None
@@ -139,7 +130,8 @@ class JobWork:
                     return
             error = sends.take_error()
         if error is None:
-            item.__exit__(None, None, None)
+            if item._outcome is None:
+                item.accept()
         elif isinstance(error, NotRunError):
             item.fail(f"its {error}")
         elif isinstance(error, Exception) and ends_run(error):
@@ -151,14 +143,11 @@ class JobWork:
 
     def _watch(self) -> bool:
         """Give up the jobs that have exceeded their time, and return whether the run goes on."""
-        if (elapsed := monotonic() - self._checked_at) >= SLICE_SECONDS:
-            self._checked_at += elapsed
-            # A distant broker must not make a quick function look slow.
-            worked = max(elapsed - self._starved_seconds, elapsed / 10)
-            self._starved_seconds = 0.0
+        if (now := monotonic()) - self._checked_at >= SLICE_SECONDS:
+            self._checked_at = now
             with self._run.lock:
                 running = list(self.schedule.running)
-                stalled = self.schedule.elapsed(worked)
+                stalled = self.schedule.stalled(now)
             self._queue.jobs.give_back(stalled)
             for worker in self._run.busy_workers.copy():
                 if worker.is_in_line:  # For a transaction, which is no fault of its job.
