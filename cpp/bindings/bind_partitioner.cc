@@ -1,10 +1,12 @@
 #include <pybind11/stl.h>
 
+#include <algorithm>
 #include <cstring>
 #include <map>
 #include <set>
 #include <span>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "bindings/bind.h"
@@ -57,6 +59,61 @@ py::list partitions_for(const py::list& keys, std::int32_t partitions,
         chosen.append(index ? py::object(py::int_(index->value())) : py::none());
     }
     return chosen;
+}
+
+// Calls `take` with each row and its number, until either ends. The row None is given as -1.
+template <class Take>
+void for_each_row(const py::iterable& rows, const py::iterable& numbers, Take take) {
+    const py::iterator each_row = py::iter(rows), each_number = py::iter(numbers);
+    while (const py::object row = next_item(each_row)) {
+        const py::object number = next_item(each_number);
+        if (!number) return;
+        const Py_ssize_t index = row.is_none() ? -1 : PyNumber_AsSsize_t(row.ptr(), nullptr);
+        if (index < 0 && PyErr_Occurred() != nullptr) throw py::error_already_set();
+        take(index, number);
+    }
+}
+
+// Returns the sum of the numbers for each row. None stands for the last row.
+std::vector<py::object> summed(const py::iterable& rows, const py::iterable& numbers,
+                               std::size_t row_count) {
+    std::vector<py::object> sums(row_count, py::int_(0));
+    for_each_row(rows, numbers, [&](Py_ssize_t row, const py::object& number) {
+        py::object& sum = sums.at(row < 0 ? row_count - 1 : static_cast<std::size_t>(row));
+        sum = sum + number;
+    });
+    return sums;
+}
+
+// Returns for each row how many numbers it has, and the indexes of its `most` largest ones, in
+// falling order. Of equal numbers, the earlier comes first.
+py::dict largest(const py::iterable& rows, const py::iterable& numbers, std::size_t most) {
+    struct Group {
+        std::size_t count = 0;
+        std::vector<std::pair<double, std::size_t>> top;
+    };
+    std::unordered_map<Py_ssize_t, Group> groups;
+    std::size_t index = 0;
+    for_each_row(rows, numbers, [&](Py_ssize_t row, const py::object& number) {
+        auto& [count, top] = groups[row];
+        const double value =
+            PyLong_Check(number.ptr()) ? PyLong_AsDouble(number.ptr()) : number.cast<double>();
+        if (value < 0 && PyErr_Occurred() != nullptr) throw py::error_already_set();
+        if (++count <= most || (most > 0 && value > top.back().first)) {
+            top.emplace(std::ranges::find_if(top, [&](auto& one) { return one.first < value; }),
+                        value, index);
+            top.resize(std::min(count, most));
+        }
+        ++index;
+    });
+    py::dict found;
+    for (const auto& [row, group] : groups) {
+        py::list indexes;
+        for (const auto& [value, at] : group.top) indexes.append(at);
+        found[row < 0 ? py::object(py::none()) : py::int_(row)] =
+            py::make_tuple(group.count, indexes);
+    }
+    return found;
 }
 
 py::object copied_bytes(const py::object& data, const std::string& field) {
@@ -219,6 +276,8 @@ void bind_partitioner(py::module_& module) {
         .value("random", KeyPartitioner::random);
     module.def("murmur2", &murmur2, py::arg("keys"));
     module.def("key_hashes", &key_hashes);
+    module.def("summed", &summed);
+    module.def("largest", &largest);
     module.def("run_queues", &queue_outcome);
     module.def("assign_by_client", &assign_by_client);
     module.def("assign_by_broker", &assign_by_broker);

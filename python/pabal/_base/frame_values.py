@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import math
 import sys
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from pabal._base.arguments import items
 
-__all__ = ["column_items", "is_instance", "is_missing", "python_value", "text_counts"]
+__all__ = ["column_items", "is_instance", "is_missing", "python_value"]
 
 
 def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False) -> list[Any]:
@@ -49,26 +48,6 @@ def column_items(values: Iterable[object], name: str, *, keeps_nan: bool = False
                 cells[index] = None
         return cells
     return items(values, name)
-
-
-def text_counts(column: Any) -> Counter[str | None] | None:
-    """Count the texts of a pandas column that Arrow stores, without making an object of each cell.
-
-    The texts are in the order of their first cells. The result is None for any other argument.
-
-    Examples
-    --------
-    >>> import pandas
-    >>> text_counts(pandas.Series(["AA", None, "AA"], dtype="string[pyarrow]"))
-    Counter({'AA': 2, None: 1})
-    """
-    # With its own storage, pandas compares texts only up to their first NUL character.
-    dtype: Any = column.dtype if is_instance(column, "pandas", "Series") else None
-    if not is_instance(dtype, "pandas", "StringDtype") or dtype.storage != "pyarrow":
-        return None
-    codes, distinct = column.factorize(use_na_sentinel=False)
-    counts = sys.modules["numpy"].bincount(codes).tolist()
-    return Counter(dict(zip(column_items(distinct, "texts"), counts, strict=True)))
 
 
 def python_value(value: Any) -> Any:

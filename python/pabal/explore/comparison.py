@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import heapq
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import cycle
+from itertools import compress, cycle, repeat
+from operator import ne
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from pabal import _core
 from pabal._base.arguments import GroupName, TopicName, items
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
@@ -255,20 +256,23 @@ def compare(
     count = count_of(tallied, partitions)
     placed = {label: place(tallied, count, one) for label, one in partitioners.items()}
     first = next(iter(placed.values()))
+    columns: list[Sequence[int | None]]
     if any(one.may_split for one in placed.values()):
         names, counts, loads = first.by_key()
         homes = [one.homes() for one in placed.values()]
         # Like a scattered key, one that a partitioner divides has no partition of its own.
-        rows = [tuple(None if own[at][1:] else own[at][0] for own in homes) for at in homes[0]]
+        columns = [[None if own[at][1:] else own[at][0] for at in homes[0]] for own in homes]
     else:
         names, counts, loads = first.keys, first.counts, first.loads
-        rows = list(zip(*(one.partitions for one in placed.values()), strict=True))
-    differing = [index for index, row in enumerate(rows) if row.count(row[0]) < len(row)]
-    hottest = heapq.nlargest(KEYS_SHOWN, range(len(rows)), key=loads.__getitem__)
+        columns = [one.partitions for one in placed.values()]
+    unlike = [map(ne, columns[0], other) for other in columns[1:]]
+    differs = list(map(any, zip(*unlike, strict=True)))
+    rows = compress(zip(*columns, strict=True), differs)
+    _, hottest = _core.largest(repeat(0), loads, KEYS_SHOWN).get(0, (0, []))
     return Comparison(
         {label: spread_of(one) for label, one in placed.items()},
-        {names[index]: rows[index] for index in differing},
-        sum(counts[index] for index in differing),
-        len(rows),
-        tuple((names[index], counts[index], rows[index]) for index in hottest),
+        dict(zip(compress(names, differs), rows, strict=True)),
+        sum(compress(counts, differs)),
+        len(names),
+        tuple((names[at], counts[at], tuple(own[at] for own in columns)) for at in hottest),
     )

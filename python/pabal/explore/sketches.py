@@ -102,9 +102,9 @@ def sketch_of(
     )
     if not is_crowded(counts) and not placed.unit:
         return picture
-    entries = zip(_labels(placed), placed.identities, placed.loads, strict=True)
+    columns = (_labels(placed), placed.identities, placed.loads)
     loads, _ = placed.totals(placed.loads)
-    filling = filling_of(entries, placed.partitions, loads, most_bars=len(shown))
+    filling = filling_of(columns, placed.partitions, loads, most_bars=len(shown))
     return with_fillings(picture, filling._replace(unit=placed.unit))
 
 

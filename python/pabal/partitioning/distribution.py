@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import heapq
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
+from pabal import _core
 from pabal._base.arguments import BrokerId, broker_ids
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
@@ -305,18 +305,17 @@ def spread_of(placed: Placed) -> Spread:
     """Return the distribution of keys that have these partitions."""
     places, loads, count = placed.partitions, placed.loads, placed.partition_count
     counts, scattered = placed.totals(placed.counts)
-    rows = Counter(places)
-    keys = tuple(rows[index] for index in range(count))
-    decided: Any = range(len(places))
-    if scattered:
-        decided = [row for row in decided if places[row] is not None]
+    largest = _core.largest(places, loads, _HOTTEST_SHOWN)
+    keys = tuple(largest[index][0] if index in largest else 0 for index in range(count))
+    rows = sorted(row for index, (_, own) in largest.items() if index is not None for row in own)
     hottest = tuple(
         (placed.keys[row], placed.counts[row], places[row] or 0)
-        for row in heapq.nlargest(_HOTTEST_SHOWN, decided, key=loads.__getitem__)
+        for row in heapq.nlargest(_HOTTEST_SHOWN, rows, key=loads.__getitem__)
     )
     sums, rest = placed.totals(loads) if placed.unit else (counts, scattered)
     weights = tuple(one + rest / count if rest else one for one in sums) if placed.unit else ()
-    key_count = len({placed.identities[row] for row in decided}) if placed.may_split else sum(keys)
+    decided = (one for one, at in zip(placed.identities, places, strict=True) if at is not None)
+    key_count = len(set(decided)) if placed.may_split else sum(keys)
     found = Spread(
         tuple(counts),
         keys,
@@ -325,5 +324,5 @@ def spread_of(placed: Placed) -> Spread:
         weights,
         None if key_count == sum(keys) else key_count,
     )
-    entries = zip(placed.keys, placed.identities, loads, strict=True)
-    return with_fillings(found, filling_of(entries, places, sums)._replace(unit=placed.unit))
+    columns = (placed.keys, placed.identities, loads)
+    return with_fillings(found, filling_of(columns, places, sums)._replace(unit=placed.unit))

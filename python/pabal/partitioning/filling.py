@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from pabal import _core
 from pabal.partitioning.lanes import fullest
 from pabal.partitioning.skew import skew_of
 
@@ -72,7 +73,7 @@ class Filling(NamedTuple):
 
 
 def filling_of(
-    entries: Iterable[tuple[Any, Any, Any]],
+    columns: Sequence[Sequence[Any]],
     partitions: Sequence[int | None],
     counts: Sequence[Any],
     most_bars: int = FEW_BARS,
@@ -81,10 +82,11 @@ def filling_of(
 
     Parameters
     ----------
-    entries : iterable
-        The key, its serialized form and its records, once for each partition that it is in.
+    columns : three sequences
+        The keys, their serialized forms and their records, with a row for each key in each of its
+        partitions.
     partitions : sequence
-        The partition of each entry; None if its records are scattered.
+        The partition of each row; None if its records are scattered.
     counts : sequence of int
         The records of each partition.
     most_bars : int
@@ -92,20 +94,23 @@ def filling_of(
     """
     drawn = sorted(fullest(counts), key=lambda partition: -counts[partition])
     drawn = drawn if len(drawn) == len(counts) else drawn[:most_bars]
-    own: dict[int | None, list[tuple[Any, Any, int]]] = {index: [] for index in [*drawn, None]}
-    for entry, partition in zip(entries, partitions, strict=True):
-        if partition in own:
-            own[partition].append(entry)
-    scattered = bar_of(-1, own[None])
-    bars = tuple(bar_of(index, own[index]) for index in drawn)
-    return Filling(tuple(counts), bars, scattered.keys, scattered.records)
+    largest = _core.largest(partitions, columns[2], MOST_KEYS)
+    *sums, scattered_count = _core.summed(partitions, columns[2], len(counts) + 1)
+
+    def parts(partition: int | None) -> tuple[KeyPart, ...]:
+        _, rows = largest.get(partition, (0, []))
+        return tuple(KeyPart(*(column[row] for column in columns)) for row in rows)
+
+    bars = tuple(Bar(at, sums[at], parts(at), largest.get(at, (0,))[0]) for at in drawn)
+    return Filling(tuple(counts), bars, parts(None), scattered_count)
 
 
 def filling_from(
     counts: Sequence[int], key_counts: Sequence[int], largest: Sequence[tuple[Any, Any, int, int]]
 ) -> Filling:
     """Return the filling if only the largest keys are known: entries with their partitions."""
-    known = filling_of([entry[:3] for entry in largest], [entry[3] for entry in largest], counts)
+    *columns, partitions = ([entry[at] for entry in largest] for at in range(4))
+    known = filling_of(columns, partitions, counts)
     bars = (
         bar._replace(records=counts[bar.partition], key_count=key_counts[bar.partition])
         for bar in known.bars
@@ -125,7 +130,7 @@ def amount_text(amount: float) -> str:
 
 
 def bar_of(partition: int, entries: Sequence[tuple[Any, Any, int]]) -> Bar:
-    """Return the bar of a partition that has exactly these entries of `filling_of`."""
+    """Return the bar of a partition that has exactly these keys, serialized forms and records."""
     largest = heapq.nlargest(MOST_KEYS, entries, key=lambda entry: entry[2])
     records = sum(entry[2] for entry in entries)
     return Bar(partition, records, tuple(KeyPart(*entry) for entry in largest), len(entries))

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import compress
+from operator import mul, ne
 from typing import Any
 
 from pabal._base.guesses import guiding
@@ -126,34 +128,25 @@ def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> G
     is_present = tallied.origin is not None and tallied.origin.partition_count == before
     old = place(tallied, before, None if is_present else partitioner)
     new = place(tallied, after, partitioner)
-    changes = changed_homes(old, new)
-    moved = {
-        key: changes[identity]
-        for key, identity in zip(old.keys, old.identities, strict=True)
-        if identity in changes
-    }
-
-    def moving(placed: Placed, numbers: Sequence[Any]) -> list[Any]:
-        pairs = zip(placed.identities, numbers, strict=True)
-        return placed.totals(number * (identity in changes) for identity, number in pairs)[0]
-
+    pairs: Iterable[Any]
+    if old.may_split or new.may_split:
+        changes = changed_homes(old, new)
+        leaves, arrives = ([one in changes for one in side.identities] for side in (old, new))
+        pairs = map(changes.get, old.identities)
+    else:  # The rows are the same, and so are the scattered ones among them.
+        leaves = arrives = list(map(ne, old.partitions, new.partitions))
+        pairs = zip(old.partitions, new.partitions, strict=True)
+    moved = dict(zip(compress(old.keys, leaves), compress(pairs, leaves), strict=True))
     first, second = spread_of(old), spread_of(new)
     return with_fillings(
-        Growth(first, second, moved, sum(moving(old, old.counts))),
-        _with_moves(first._filling(), moving(old, old.loads), moved, "→ {1}"),
-        _with_moves(second._filling(), moving(new, new.loads), moved, "← {0}"),
+        Growth(first, second, moved, sum(old.totals(map(mul, old.counts, leaves))[0])),
+        _with_moves(first._filling(), old.totals(map(mul, old.loads, leaves))[0], moved, "→ {1}"),
+        _with_moves(second._filling(), new.totals(map(mul, new.loads, arrives))[0], moved, "← {0}"),
     )
 
 
 def changed_homes(old: Placed, new: Placed) -> dict[Any, tuple[int, int]]:
     """Return an old and a new partition for each of the identities whose partitions change."""
-    if not old.may_split and not new.may_split:
-        rows = zip(old.identities, old.partitions, new.partitions, strict=True)
-        return {
-            identity: (first, second)
-            for identity, first, second in rows
-            if first != second and first is not None and second is not None
-        }
     changes, later = {}, new.homes()
     for identity, before in old.homes().items():
         after = later.get(identity, before)

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import sys
 import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import repeat
 from numbers import Integral
 from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal._base.frame_values import python_value, text_counts
+from pabal._base.frame_values import is_instance, python_value
+from pabal._core import summed
 from pabal.display import printable
 from pabal.partitioning.keys import encoded_keys, key_items
 from pabal.serializers import Format, Serializer
 from pabal.settings import PartitionerName
 
-__all__ = ["Origin", "Sends", "Tally", "key_text", "merged", "summed", "tally", "tally_of_counts"]
+__all__ = ["Origin", "Sends", "Tally", "key_text", "merged", "tally", "tally_of_counts"]
 
 _LONGEST_TEXT, _END_LETTERS = 40, 16
 _MOST_SENDS = 2_000_000  # For counted keys. Beyond this, a send stands for several records.
+# Arrow would count the missing cells of a view as empty ones.
+_WITHOUT_VIEWS = {"string_view": "large_string", "binary_view": "large_binary"}
 
 
 class Sends(NamedTuple):
@@ -89,32 +94,76 @@ def tally(keys: Any, key_serializer: Serializer | Format | None, topic: str) -> 
     >>> tally(["AA", None, b"AA"], None, "flights")
     Tally(keys=['AA', None], serialized=[b'AA', None], counts=[2, 1], topic='flights')
     """
-    texts = text_counts(keys)
-    given = _key_list(keys, key_serializer) if texts is None else list(texts)
+    column, counts = _counted(keys, has_serializer=key_serializer is not None)
+    given = _key_list(column, key_serializer)
+    each = given if counts is None else None
     kinds = set(map(type, given)) - {type(None)}
     is_text = all(issubclass(kind, str | bytes) for kind in kinds)
     # Other keys may be unhashable, or equal although their bytes differ, like 1 and 1.0.
-    if not is_text and (len(kinds) > 1 or not issubclass(next(iter(kinds)), Integral)):
-        sent = _as_bytes(encoded_keys(given, key_serializer, topic))
-        counts: Counter[Any] = Counter(sent)
-        distinct = list(counts)
+    is_plain = is_text or (len(kinds) == 1 and issubclass(next(iter(kinds)), Integral))
 
-        def sends_of_bytes() -> Sends:
-            return Sends(_indexes(sent, distinct), repeat(None))
-
-        originals = list(dict(zip(sent, given, strict=True)).values())
-        return Tally(distinct, distinct, list(counts.values()), topic, sends_of_bytes, originals)
-    counts = Counter(given) if texts is None else texts
-    distinct = list(counts)
-    data = encoded_keys(distinct, key_serializer, topic)
+    def identities(items: list[Any]) -> list[Any]:
+        return items if is_plain else _as_bytes(encoded_keys(items, key_serializer, topic))
 
     def sends() -> Sends:
-        each = given if texts is None else key_items(keys, None)
-        return Sends(_indexes(each, distinct), repeat(None))
+        items = key_items(keys, key_serializer) if each is None else each
+        return Sends(_indexes(identities(items), distinct), repeat(None))
 
-    if data is distinct and len(kinds) <= 1:
-        return Tally(distinct, data, list(counts.values()), topic, sends)
-    return merged(Tally(distinct, data, list(counts.values()), topic, sends))
+    distinct = sent = identities(given)
+    if counts is None:
+        counter = Counter(sent)
+        distinct, counts = list(counter), list(counter.values())
+    elif not is_plain and len(distinct := list(dict.fromkeys(sent))) < len(sent):
+        counts = summed(_indexes(sent, distinct), counts, len(distinct))
+    if not is_plain:
+        originals = list(dict(zip(sent, given, strict=True)).values())
+        return Tally(distinct, distinct, counts, topic, sends, originals)
+    found = Tally(distinct, encoded_keys(distinct, key_serializer, topic), counts, topic, sends)
+    is_unique = key_serializer is None and kinds in ({str}, {bytes}, {int})
+    return found if is_unique else merged(found)
+
+
+def _counted(keys: Any, *, has_serializer: bool) -> tuple[Any, list[int] | None]:
+    """Return the different cells of a column, in the order of their first rows, and their counts.
+
+    The column's own library counts them, so that most cells never become objects. Where it would
+    take different keys for equal, the data is returned as it is, without counts: for objects, for
+    the texts that pandas stores itself (it stops at a NUL), and for a serializer's 0.0 and -0.0.
+    """
+    numbers = "iu" if has_serializer else "iuf"
+    if is_instance(keys, "polars", "Series"):
+        kind = keys.dtype
+        if not (kind.is_nested() or kind.is_object() or (kind.is_float() and has_serializer)):
+            found = keys.to_frame("key").group_by("key", maintain_order=True).len()
+            return found["key"], found["len"].to_list()
+    elif is_instance(keys, "pyarrow", "Array") or is_instance(keys, "pyarrow", "ChunkedArray"):
+        types = sys.modules["pyarrow"].types
+        with suppress(NotImplementedError):  # Such as for nested types.
+            kind = keys.type.value_type if types.is_dictionary(keys.type) else keys.type
+            cells = keys.cast(_WITHOUT_VIEWS.get(str(kind), kind))
+            if not (has_serializer and types.is_floating(cells.type)):
+                distinct, counts = cells.value_counts().flatten()
+                return distinct, counts.to_pylist()
+    elif is_instance(keys, "pandas", "Series"):
+        kind = keys.dtype
+        is_text = getattr(kind, "storage", "") == "pyarrow" and kind.type is str
+        if is_text or kind.kind in numbers + "bmM" or kind.name == "category":
+            codes, distinct = keys.factorize(use_na_sentinel=False)
+            return distinct, sys.modules["numpy"].bincount(codes).tolist()
+    elif _is_vector(keys) and keys.dtype.kind in numbers:
+        numpy, rising = sys.modules["numpy"], keys[rows := keys.argsort()]
+        starts = numpy.flatnonzero(numpy.r_[True, rising[1:] != rising[:-1]])
+        order = numpy.minimum.reduceat(rows, starts).argsort()
+        distinct, counts = rising[starts[order]], numpy.diff(starts, append=len(keys))[order]
+        is_exact = not has_serializer and keys.dtype.kind != "f"
+        return distinct.tolist() if is_exact else distinct, counts.tolist()
+    return keys, None
+
+
+def _is_vector(keys: Any) -> bool:
+    """Return whether this is an array of NumPy with some cells in one dimension, and no mask."""
+    is_array = is_instance(keys, "numpy", "ndarray") and not hasattr(keys, "mask")
+    return is_array and keys.shape == (keys.size,) != (0,)
 
 
 def tally_of_counts(
@@ -154,20 +203,6 @@ def merged(found: Tally) -> Tally:
     pairs = zip(keys, distinct, strict=True)
     plain = [one if isinstance(key, dict) else python_value(key) for key, one in pairs]
     return Tally(plain, distinct, counts, found.topic, sends, keys, measures)
-
-
-def summed(rows: Iterable[int], numbers: Iterable[Any], row_count: int) -> list[Any]:
-    """Return the sum of the numbers for each row.
-
-    Examples
-    --------
-    >>> summed([0, 2, 0], [5, 6, 7], 3)
-    [12, 0, 6]
-    """
-    sums = [0] * row_count
-    for row, number in zip(rows, numbers, strict=False):
-        sums[row] += number
-    return sums
 
 
 def _key_list(keys: Any, key_serializer: Serializer | Format | None) -> list[Any]:

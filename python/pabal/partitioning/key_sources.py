@@ -12,8 +12,9 @@ from typing import Any
 
 from pabal._base.arguments import TopicName, text
 from pabal._base.frame_values import column_items
+from pabal._core import summed
 from pabal.partitioning.count_tables import counts_in
-from pabal.partitioning.key_counts import Tally, summed, tally, tally_of_counts
+from pabal.partitioning.key_counts import Tally, tally, tally_of_counts
 from pabal.partitioning.topic_counts import BYTES, LIMIT, tally_of_topic
 from pabal.serializers import Format, Serializer
 from pabal.tables.scan import Scan

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any, overload
 
 from pabal._base.arguments import TopicName, text
-from pabal._base.frame_values import column_items
+from pabal._base.frame_values import column_items, is_instance
 from pabal._base.key_bytes import key_bytes
 from pabal._client import partitioners
 from pabal.rows.frames import library_of
@@ -25,6 +25,8 @@ def key_items(keys: Any, key_serializer: Serializer | Format | None) -> list[Any
     ):
         if getattr(getattr(keys, "dtype", None), "time_unit", "") == "ns":
             keys = keys.to_arrow()  # Polars' own values would lose the nanoseconds.
+        elif is_instance(keys, "polars", "Series"):
+            return list(keys.to_list())  # Iterating would return each list as a Series.
         return column_items(keys, "keys", keeps_nan=key_serializer is not None)
     names = list(getattr(keys, "column_names", keys.columns))
     columns = [key_items(keys[name], None) for name in names]
@@ -41,8 +43,8 @@ def encoded_keys(
     kinds = set(map(type, keys))
     if key_serializer is not None or kinds <= {str, bytes, type(None)}:
         return keys
-    if kinds == {int}:  # The same bytes, several times as fast.
-        return [b"%d" % key for key in keys]
+    if kinds <= {int, type(None)}:  # The same bytes, several times as fast.
+        return [None if key is None else b"%d" % key for key in keys]
     return [key if _is_array(key) else key_bytes(key) for key in keys]
 
 

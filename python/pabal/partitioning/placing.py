@@ -9,8 +9,9 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._base.arguments import whole
-from pabal._client.partitioners import MAX_COUNT, check_partitioner, partitions_for
-from pabal.partitioning.key_counts import Sends, Tally, summed
+from pabal._client.partitioners import MAX_COUNT, check_partitioner, key_partitioner
+from pabal._core import summed
+from pabal.partitioning.key_counts import Sends, Tally
 from pabal.settings import Partitioner, PartitionerName
 
 __all__ = [
@@ -58,8 +59,7 @@ class Placed(NamedTuple):
 
     def totals(self, numbers: Iterable[Any]) -> tuple[list[Any], Any]:
         """Return the sum of the rows' numbers for each partition, and that of scattered rows."""
-        rows = (-1 if index is None else index for index in self.partitions)
-        *sums, scattered = summed(rows, numbers, self.partition_count + 1)
+        *sums, scattered = summed(self.partitions, numbers, self.partition_count + 1)
         return sums, scattered
 
     def homes(self) -> dict[Any, tuple[int | None, ...]]:
@@ -121,7 +121,7 @@ def by_row(found: Tally, count: int, partitioner: Choice) -> Placed:
     if origin and origin.has_own_keys and partitioner is None and count == origin.partition_count:
         name, homes = "", list(origin.homes)
     elif not callable(chosen):
-        homes = partitions_for(found.serialized, count, partitioner=chosen)
+        homes = _core.partitions_for(found.serialized, count, key_partitioner(chosen))
     return Placed(
         found.keys,
         found.serialized,

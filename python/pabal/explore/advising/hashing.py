@@ -162,7 +162,7 @@ class Writer:
                 placed = regrouped(rows, sends, self._chosen(columns, partitions).tolist())
             else:
                 placed = regrouped(rows, sends, [rows.partitions[row] for row in sends.rows])
-            parts = zip(placed.keys, placed.serialized, placed.loads, strict=True)
+            parts = (placed.keys, placed.serialized, placed.loads)
             filling = filling_of(parts, placed.partitions, placed.totals(placed.loads)[0])
             return filling._replace(unit="" if weights is None else "weight")
         recipe = self.recipe(columns)
