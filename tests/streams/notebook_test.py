@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
 import pytest
 
@@ -113,24 +113,23 @@ def test_the_plan_as_text() -> None:
     ]
 
 
-def test_the_picture_has_a_box_of_its_own_for_each_step() -> None:
-    picture = ElementTree.fromstring(whole_shop._repr_svg_() or "")
-    boxes = picture.findall("{*}g")
-    assert len(boxes) == len(whole_shop.plan().nodes)
-    titles = " ".join(box.findtext("{*}title", "") for box in boxes)
-    assert "send(shop-lines-by-word-repartition)" in titles
-    assert "table(stock) [stock]" in titles
+def test_the_picture_has_a_box_for_each_step_and_a_line_for_each_input() -> None:
+    shown, nodes = whole_shop._repr_mimebundle_(), whole_shop.plan().nodes
+    assert shown["text/plain"] == str(whole_shop)
+    picture = shown["text/vnd.mermaid"]
+    boxes = dict(re.findall(r'n(\d+)\["(.*)"\]', picture))
+    assert sorted(map(int, boxes)) == list(range(len(nodes)))
+    assert "send(shop-lines-by-word-repartition)" in boxes.values()
+    assert "table(stock)<br>#91;stock#93;" in boxes.values()
+    lines = {(int(a), int(b)) for a, b in re.findall(r"n(\d+) -\.?-> n(\d+)", picture)}
+    assert lines == {(one, index) for index, node in enumerate(nodes) for one in node.inputs}
 
-    def edges(element: Any) -> tuple[int, int, int, int]:
-        x, y, width, height = (int(element.get(name, 0)) for name in ("x", "y", "width", "height"))
-        return x, y, x + width, y + height
 
-    places = [edges(box.find("{*}rect")) for box in boxes]
-    _, _, width, height = edges(picture)
-    for index, (left, top, right, bottom) in enumerate(places):
-        assert 0 < left < right < width and 0 < top < bottom < height
-        others = places[:index]
-        assert not any(a < right and left < c and b < bottom and top < d for a, b, c, d in others)
+def test_a_label_in_the_picture_stays_text() -> None:
+    shop = pabal.Streams("shop")
+    shop.stream("words", str).filter(col("value") == '"]<b>`*').to("odd")
+    (label,) = re.findall(r'\["(filter.*)"\]', shop._repr_mimebundle_()["text/vnd.mermaid"])
+    assert "#34;#93;#60;b#62;#96;#42;" in label
 
 
 def test_head_reads_a_cluster_and_leaves_no_trace(pabal_cluster_factory: Any) -> None:

@@ -397,8 +397,9 @@ class Streams:
     def __repr__(self) -> str:
         return f"<pabal.Streams {self.id}: {counted(len(self._steps.ordered()), 'step')}>"
 
-    def _repr_svg_(self) -> str | None:
-        return drawing.draw(self.plan()) if self._steps.ordered() else None
+    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+        picture = {"text/vnd.mermaid": drawing.draw(self.plan())} if self._steps.ordered() else {}
+        return {"text/plain": self.describe(), **picture}
 
     def _plan(
         self,
