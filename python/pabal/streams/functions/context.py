@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from pabal._base.record_codec import Cursor
 from pabal.rows.column_types import hidden
 
 if TYPE_CHECKING:
@@ -111,22 +112,9 @@ def _only_in_process(method: str) -> NoReturn:
 
 def _headers(data: bytes) -> list[tuple[str, bytes | None]]:
     """Decode headers as a record batch has them."""
-    at = 0
-
-    def varint() -> int:
-        nonlocal at
-        number = shift = 0
-        while True:
-            number |= (data[at] & 0x7F) << shift
-            at, shift = at + 1, shift + 7
-            if data[at - 1] < 0x80:
-                return (number >> 1) ^ -(number & 1)
+    cursor = Cursor(data)
 
     def field() -> bytes | None:
-        nonlocal at
-        if (size := varint()) < 0:
-            return None
-        at += size
-        return data[at - size : at]
+        return cursor.optional_bytes(cursor.varint())
 
-    return [((field() or b"").decode(errors="replace"), field()) for _ in range(varint())]
+    return [((field() or b"").decode(errors="replace"), field()) for _ in range(cursor.varint())]
