@@ -41,3 +41,9 @@ def test_the_state_directory_is_closed_to_strangers(tmp_path, monkeypatch, befor
     (tmp_path / "pabal").chmod(before)
     make_state_directory("streams")
     assert mode(tmp_path / "pabal") == after
+
+
+def test_state_below_a_relative_folder_is_found(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", "state")
+    assert make_state_directory("streams").samefile(tmp_path / "state" / "pabal" / "streams")
