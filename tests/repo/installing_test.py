@@ -44,9 +44,10 @@ def test_no_command_lets_pip_search_for_pabal():
 
 def test_a_shared_wheel_replaces_another_build_of_the_same_version():
     pages = "".join(path.read_text("utf-8") for path in tracked("*.md"))
-    commands = re.findall(r"pip install .*(?:--find-links|git\+URL)", pages)
+    commands = re.findall(r".*pip install .*(?:--find-links|git\+URL)", pages)
     assert commands
-    assert [command for command in commands if "--force-reinstall" not in command] == []
+    replaces = re.compile("--force-reinstall|pip uninstall --yes pabal && ")
+    assert [command for command in commands if not replaces.search(command)] == []
 
 
 def test_a_missing_library_is_named_as_the_extras_name_it():
