@@ -98,6 +98,7 @@ class Brokers:
         sizes = {
             "retention.bytes": workload.retention_bytes,
             "segment.bytes": workload.segment_bytes or workload.retention_bytes,
+            "flush.messages": workload.flush_messages,
         }
         config = {setting: str(size) for setting, size in sizes.items() if size}
         with ExitStack() as stack:

@@ -34,6 +34,7 @@ class Workload:
     groups: int = 0  # Tailing readers that commit their offsets every second; one broker only.
     retention_bytes: int = 0  # Of each partition; 0 keeps everything.
     segment_bytes: int = 0  # 0 stands for `retention_bytes`, or else the broker's default.
+    flush_messages: int = 0  # 0 leaves it to the broker's default.
 
     @property
     def batch(self) -> bytes:

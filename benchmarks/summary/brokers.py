@@ -68,10 +68,17 @@ class Side:
         return ",".join(f"127.0.0.1:{port}" for port in self.brokers.ports.values())
 
     @contextmanager
-    def topic(self, partitions: int = PARTITIONS, segment_bytes: int = 0) -> Iterator[str]:
+    def topic(
+        self, partitions: int = PARTITIONS, segment_bytes: int = 0, flush_messages: int = 0
+    ) -> Iterator[str]:
         """Gives a new topic with a replica on each broker, and deletes it afterwards."""
         replicas = len(self.brokers.ports)
-        workload = Workload(partitions=partitions, replicas=replicas, segment_bytes=segment_bytes)
+        workload = Workload(
+            partitions=partitions,
+            replicas=replicas,
+            segment_bytes=segment_bytes,
+            flush_messages=flush_messages,
+        )
         with self.brokers.topic(workload) as topic:
             yield topic.name
 
@@ -206,11 +213,13 @@ def _measure(client: Client, side: Side, topic: str, count: int) -> Run:
     return run
 
 
-def producing(start: Start, client: Client, stage: Stage, count: int) -> Sides:
+def producing(
+    start: Start, client: Client, stage: Stage, count: int, flush_messages: int = 0
+) -> Sides:
     """Each run fills a new topic."""
 
     def measure(side: Side) -> Run:
-        with side.topic() as topic:
+        with side.topic(flush_messages=flush_messages) as topic:
             return _measure(client, side, topic, count)
 
     if kafka := stage.shared(start).get(KAFKA):

@@ -23,7 +23,7 @@ MARGIN = 1.1  # Two runs of the same program differ by about this factor.
 # The typical loads that the README quotes, by row and figure.
 HEADLINES = {
     ("Java producer", "cost"): "Under Kafka's Java producer at full speed, a pabal broker needs "
-    "**{} times the processor time** of a warm Kafka's.",
+    "**{} times the processor time** of a warm Kafka's, although only pabal syncs each record.",
     ("1 replica, 1,000 records/s", "p99"): "At 1,000 records a second, it has "
     "**{} times the p99 latency**.",
 }

@@ -63,6 +63,11 @@ def _producer(client: Client, count: int, seconds: float, **settings: object) ->
     return Row("one", partial(producing, one_broker, partial(client, **settings)), count, seconds)
 
 
+def _equally_durable(flush_messages: int, count: int) -> Row:
+    sides = partial(producing, one_broker, java_producer, flush_messages=flush_messages)
+    return Row("one", sides, count, 200)
+
+
 def _compressed(client: Client, codec: str, count: int) -> Row:
     return Row("one", partial(compressing, client, codec), count, 240)
 
@@ -124,6 +129,8 @@ ROWS = {
     "librdkafka producer, small batches": _producer(confluent_producer, 30_000, 300, small=True),
     "Java producer, small batches": _producer(java_producer, 60_000, 200, small=True),
     "Java producer": _producer(java_producer, 1_000_000, 300),
+    "Java producer, both sync": _equally_durable(1, 300_000),
+    "Java producer, neither syncs": _equally_durable(2**62, 1_000_000),
     "librdkafka producer": _producer(confluent_producer, 500_000, 200),
     "Java producer, lz4": _compressed(java_producer, "lz4", 400_000),
     "librdkafka producer, zstd": _compressed(confluent_producer, "zstd", 300_000),
