@@ -231,7 +231,7 @@ def test_a_config_error_ends_a_task_until_it_is_restarted(worker: Worker) -> Non
     [
         (b"tea", "must yield SourceRecord"),
         (SourceRecord("no topic", b"", offset=1), "cannot create topic 'no topic'"),
-        (SourceRecord("orders", b"", offset=date.min), "cannot be stored"),
+        (SourceRecord("orders", b"", offset=object()), "cannot be stored"),
         (SourceBatch("orders", [b""], [], offset=1), "1 value, but 0 keys"),
     ],
 )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -98,18 +99,19 @@ def test_each_result_has_the_values_of_its_moment() -> None:
     assert by_item(Count).results(*orders(*range(100))) == [{"text": str(n)} for n in range(100)]
 
 
-def test_state_of_the_wrong_type_names_its_field() -> None:
+def test_state_that_cannot_be_stored_names_its_field() -> None:
     @dataclass
     class Half:
         total: int = 0
 
         def on_record(self, order: Order) -> int:
-            self.total += order.amount if order.amount > 1 else 0.5  # type: ignore[assignment]
+            self.total += order.amount if order.amount > 1 else Fraction(1, 2)  # type: ignore[assignment]
             return int(self.total)
 
     run = by_item(Half)
     assert run.results(*orders(2, 1, 1, 3)) == [2, 5]
-    assert run.reasons()[0] == (1, "total", "TypeError", "expected int, got float")
+    assert run.reasons()[0][:3] == (1, "total", "TypeError")
+    assert "class Fraction cannot be stored" in run.reasons()[0][3]
 
 
 @dataclass

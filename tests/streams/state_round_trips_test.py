@@ -1,29 +1,29 @@
-"""A function sees the state that its last call left, or the log says why it cannot."""
+"""A function sees the state that its last call left, or that call fails."""
 
 from __future__ import annotations
 
 import copy
-import functools
 import itertools
 import math
 import re
 import threading
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field, make_dataclass
-from datetime import datetime
 from decimal import Decimal
+from fractions import Fraction
 from random import Random
-from typing import Any, Literal
+from typing import Literal
+from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import numpy as np
 import pydantic
 import pytest
 
-from pabal.streams import Failure, Streams, TestDriver, tumbling
-from pabal.streams.functions import state_checks
+from pabal.streams import FailedRecordError, Failure, Streams, TestDriver, col, tumbling
 from streams import random_states
 from streams.orders import Order, Run, orders
-from streams.random_states import NOON, Kind, Point, described
+from streams.random_states import NOON, Kind, Point, Rank, described
 from support.seed import SEED, seeds
 
 LOOK = -1  # The amount of an order that changes no state.
@@ -63,15 +63,7 @@ def in_python(kind: Kind, rows: list[Order]) -> list[str]:
     return results
 
 
-def with_plain_numbers(result: str) -> str:
-    """Spell whole numbers alike, since those that come back equal need no warning."""
-    whole = r"(?:int|float) (-?\d+)(?:\.0)?(?![.\d])|Decimal Decimal\('(\d+)'\)"
-    result = result.replace("bool True", "int 1").replace("bool False", "int 0")
-    return re.sub(whole, lambda match: f"number {match[1] or match[2]}", result)
-
-
-def outcome_of(random: Random, step: str, caplog: pytest.LogCaptureFixture) -> str:
-    caplog.clear()
+def outcome_of(random: Random, step: str) -> str:
     rows = [Order(random.choice("ab"), random.randrange(7)) for _ in range(10)]
     rows += [Order("a", LOOK), Order("b", LOOK)]
     failures: list[Failure] = []
@@ -93,36 +85,23 @@ def outcome_of(random: Random, step: str, caplog: pytest.LogCaptureFixture) -> s
     results = test.read("out")
     if step == "fold":
         results = [*program.seen]
-    warnings = [line for line in caplog.messages if "To mend this" in line]
     if failures:
-        # Without a warning, only a value that cannot be stored at all may cost a row.
-        assert warnings or failures[0].exception == "TypeError", failures[0]
-        assert warnings or "in update" not in failures[0].trace.rpartition("Traceback")[2]
+        assert failures[0].exception == "TypeError", failures[0]
+        assert "in update" not in failures[0].trace.rpartition("Traceback")[2]
         return "failed"
-    if step == "fold" and results[0] != wanted[0] and not warnings:
+    if step == "fold" and results[0] != wanted[0]:
+        assert results[0].split()[1].partition("(")[0] != wanted[0].split()[1].partition("(")[0]
         return "converted"  # The annotation decides the type of the initial value.
-    is_changed = list(map(with_plain_numbers, results)) != list(map(with_plain_numbers, wanted))
-    assert bool(warnings) == is_changed, (kind.annotation, warnings, results, wanted)
-    assert len(set(warnings)) == len(warnings)
-    if step == "process":
-        one_by_one = TestDriver(program)
-        for order in rows:
-            one_by_one.send("in", order)
-        assert one_by_one.read("out") == results
-    caplog.clear()
-    program.apply(**{"in": rows})
-    assert bool(caplog.messages) == bool(warnings)
-    return "warned" if warnings else "equal"
+    assert results == wanted, kind.annotation
+    return "equal"
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=20, first=SEED))
 @pytest.mark.parametrize("step", ["process", "fold"])
-def test_random_states_equal_those_of_python_or_cause_a_warning(step, seed, caplog, monkeypatch):
-    monkeypatch.setattr(state_checks, "FIRST_STATES", 0)  # They would hide a mistake of a form.
-    monkeypatch.setattr(state_checks, "SMALL_BYTES", math.inf)  # `apply` then sees every state.
-    outcomes = Counter(outcome_of(Random(f"{seed} {n}"), step, caplog) for n in range(100))
-    assert min(outcomes["equal"], outcomes["warned"]) >= 10, outcomes
-    assert outcomes["converted"] <= 10, outcomes
+def test_random_states_equal_those_of_python_or_fail(step, seed):
+    outcomes = Counter(outcome_of(Random(f"{seed} {n}"), step) for n in range(100))
+    assert outcomes["equal"] >= 40, outcomes
+    assert outcomes["converted"] <= 15, outcomes
 
 
 def state_class(annotation, default_factory, change, **namespace):
@@ -204,38 +183,58 @@ def local_tree():
         (dict, local_tree, lambda x, n: len(x[str(n)]["a"]) + len(x)),
     ],
 )
-def test_declared_containers_come_back(annotation, factory, change, caplog):
+def test_declared_containers_come_back(annotation, factory, change):
     processor = state_class(annotation, factory, change)
     assert one_by_one(processor) == by_python(processor)
-    assert not caplog.messages
+
+
+SEOUL = NOON.astimezone(ZoneInfo("Asia/Seoul"))
+
+
+# The total of a fold is a result too, so JSON must be able to show it.
+SHOWN = [
+    {1: 2, 3: {4}, "$": ["tuple", (1,)]},
+    [Decimal("1E+2"), Decimal("-0.0"), math.inf, 2**70, b"\0", "\0é"],
+    [0.1, 1e22, 5e-324, -0.0, 1.0, -(2**70), deque([1], maxlen=2)],
+    [SEOUL, NOON, NOON.replace(tzinfo=None), NOON.replace(fold=1), NOON.date(), NOON - SEOUL],
+    [UUID(int=1), Point(1), Rank.HIGH, defaultdict(list), Counter("aab"), OrderedDict(b=1, a=2)],
+]
+OTHERS = [{(1, "a"): {3}, None: frozenset([(1,)])}, ["\ud800", SEOUL.timetz()]]
 
 
 @pytest.mark.parametrize(
-    ("annotation", "change", "advice"),
-    [
-        (dict, count, "dict[int, int]"),
-        (dict, lambda x, n: x.setdefault("a", (n, n)), "dict[str, tuple[int, ...]]"),
-        (dict, lambda x, n: x.setdefault("a", math.nan), "dict[str, float]"),
-        (list, lambda x, n: append(x, ("a", n)), "list[tuple]"),
-        (list, lambda x, n: append(x, Point(n)), "list[Point]"),
-        (list, lambda x, n: append(x, NOON), "list[datetime]"),
-        (list, lambda x, n: append(x, (NOON, n)), "list[tuple[datetime, int]]"),
-        (set, lambda x, n: x.add((n, n)) or len(x), "set[tuple[int, ...]]"),
-    ],
+    ("step", "value"),
+    [*itertools.product(["process", "fold"], SHOWN), *itertools.product(["process"], OTHERS)],
 )
-def test_the_first_record_names_the_annotation_that_mends_the_state(
-    annotation, change, advice, caplog
-):
-    factory = getattr(annotation, "__origin__", annotation)
-    program_with(state_class(annotation, factory, change)).apply(**{"in": orders(1)})
-    (warning,) = caplog.messages
-    assert f"annotate State.x as {advice};" in f"{warning};"
-    mended = state_class(eval(advice), factory, change)  # From the list above.
-    assert one_by_one(mended) == by_python(mended)
-    assert len(caplog.messages) == 1
+def test_a_bare_dict_holds_pythons_own_types(step, value):
+    def update(state, n):
+        (state if step == "fold" else state.x)[n] = value
+        return state
+
+    made = dict if step == "fold" else state_class(dict, dict, None)
+    kind, rows, failures = Kind(made, made, update), orders(1, LOOK), []
+    program = program_of(kind, step, failures)
+    test = TestDriver(program)
+    for order in rows:
+        test.send("in", order)
+        results = test.read("out")
+    assert not failures
+    assert (program.seen if step == "fold" else results)[-1] == in_python(kind, rows)[-1]
 
 
-SHARED: list[int] = []
+def test_one_object_in_two_places_stays_one():
+    def change(x, n):
+        if not x:
+            x["all"] = [x.setdefault("open", [])]
+        return append(x["open"], n) and x
+
+    processor = state_class(dict, dict, change)
+    assert one_by_one(processor) == by_python(processor)
+
+
+def test_a_number_of_numpy_comes_back_as_pythons():
+    processor = state_class(list, list, lambda x, n: append(x, np.int64(n))[:-1])
+    assert one_by_one(processor)[-1] == str(list(AMOUNTS[:-1]))
 
 
 @dataclass
@@ -244,28 +243,17 @@ class Unannotated:
 
     def on_record(self, order):
         self.calls += 1
+        return str(self.calls)
 
 
-@dataclass
-class SharedByMistake:
-    seen = set()  # noqa: RUF012 - the mistake
-
-    def on_record(self, order):
-        self.seen.add(order.amount)
-
-
-class Private(pydantic.BaseModel):
+class Private(pydantic.BaseModel, str_strip_whitespace=True):
+    text: str = ""
     _calls: int = 0
 
     def on_record(self, order):
         self._calls += 1
-
-
-class Stripped(pydantic.BaseModel, str_strip_whitespace=True):
-    text: str = ""
-
-    def on_record(self, order):
         self.text += " "
+        return f"{self._calls}{self.text}"
 
 
 @dataclass
@@ -273,41 +261,44 @@ class OwnConstructor:
     calls: int = 0
 
     def __init__(self):
-        self.calls = 0
+        self.calls, self.limit = 0, 3
 
     def on_record(self, order):
         self.calls += 1
+        self.limit -= order.amount == 2
+        return str(vars(self))
+
+
+@pytest.mark.parametrize("processor", [Unannotated, Private, OwnConstructor])
+def test_attributes_come_back_whatever_the_class_declares(processor):
+    assert one_by_one(processor) == by_python(processor)
+
+
+def test_a_container_that_all_keys_would_share_is_refused():
+    with pytest.raises(TypeError, match="seen has no annotation"):
+        program_with(state_class(int, int, max, seen=set()))
+
+
+def local_object():
+    return make_dataclass("Local", [])()
 
 
 @pytest.mark.parametrize(
-    ("processor", "words"),
+    ("make", "words"),
     [
-        (Unannotated, "Unannotated.calls is not a field"),
-        (SharedByMistake, "SharedByMistake.seen is a class variable"),
-        (Private, "Private._calls is not a field"),
-        (Stripped, "Stripped.text comes back with another value"),
-        (OwnConstructor, "OwnConstructor cannot be read back"),
-        (state_class(list[int], lambda: SHARED, lambda x, n: n), "the default of every other key"),
-        (state_class(list[list], lambda: [[]] * 2, lambda x, n: n), "the same object as State.x"),
-        (state_class(float, lambda: Decimal(1), max), "in the form in which it comes back"),
-        (state_class(datetime, lambda: datetime(2026, 1, 1), lambda x, n: n), "has no time zone"),
-        (
-            state_class(
-                dict[int, int],
-                lambda: defaultdict(itertools.count().__next__),
-                lambda x, n: x[n],
-            ),
-            "another default_factory",
-        ),
+        (lambda x: Fraction(1, 3), "class Fraction cannot be stored"),
+        (lambda x: defaultdict(lambda: 1), "the function of this defaultdict"),
+        (lambda x: local_object(), "would not find the class Local"),
+        (lambda x: x, "contains itself"),
     ],
 )
-def test_what_no_annotation_mends_is_explained(processor, words, caplog):
-    program_with(processor).apply(**{"in": orders(1, 2)})
-    (warning,) = caplog.messages
-    assert words in warning
+def test_what_would_not_come_back_fails_its_row(make, words):
+    processor = state_class(list, list, lambda x, n: append(x, make(x)) and n)
+    with pytest.raises(FailedRecordError, match=words):
+        one_by_one(processor)
 
 
-def test_attributes_that_the_constructor_makes_again_cause_no_warning(caplog):
+def test_attributes_that_the_constructor_makes_again_need_not_be_stored():
     lock = threading.Lock()
 
     def set_up(self):
@@ -315,61 +306,6 @@ def test_attributes_that_the_constructor_makes_again_cause_no_warning(caplog):
 
     processor = state_class(list[int], list, append, __post_init__=set_up)
     assert one_by_one(processor) == by_python(processor)
-    assert not caplog.messages
-
-
-def test_only_the_test_driver_gives_up_a_right_result(caplog):
-    processor = state_class(dict, dict, count)
-    assert program_with(processor).apply(**{"in": orders(*AMOUNTS)})["out"] == by_python(processor)
-    test = TestDriver(program_with(processor))
-    test.send("in", *orders(*AMOUNTS))
-    assert test.read("out") == one_by_one(processor) != by_python(processor)
-    assert len(caplog.messages) == 3
-
-
-def test_each_field_is_reported_once_however_late_it_changes(caplog):
-    @dataclass
-    class Late:
-        pairs: list = field(default_factory=list)
-        last: Any = None
-
-        def on_record(self, order: Order) -> None:
-            self.pairs = [(order.item, order.amount)]
-            self.last = NOON if order.amount == 1234 else None
-
-    program_with(Late).apply(**{"in": orders(*range(1300))})
-    assert [re.search(r"Late\.\w+", line)[0] for line in caplog.messages] == [
-        "Late.pairs",
-        "Late.last",
-    ]
-
-
-@dataclass
-class Limited:
-    last: Any = None
-
-    def __post_init__(self):
-        self.limit = 3
-
-
-@pytest.mark.parametrize(
-    ("change", "words"),
-    [
-        (lambda state: setattr(state, "last", (1, 2)), "State.last has the type tuple"),
-        (lambda state: setattr(state, "limit", 4), "State.limit is not a field"),
-        (lambda state: state.seen.add(1), "State.seen is a class variable"),
-    ],
-)
-def test_a_late_change_is_reported_although_no_form_can_judge_the_class(change, words, caplog):
-    def on_record(self, order):
-        if order.amount == 1200:
-            change(self)
-
-    namespace = {"on_record": on_record, "seen": set()}
-    processor = make_dataclass("State", [], bases=(Limited,), namespace=namespace)
-    program_with(processor).apply(**{"in": orders(*range(1300))})
-    (warning,) = caplog.messages
-    assert words in warning
 
 
 def test_a_constructor_does_not_run_for_each_record():
@@ -384,41 +320,10 @@ def test_a_constructor_does_not_run_for_each_record():
     assert len(made) < 50
 
 
-def test_a_large_state_is_checked_once_in_a_batch(caplog):
-    def on_record(self, order):
-        self.x = tuple(range(1000)) if order.amount else [*range(1000)]
-
-    processor = state_class(list[int], list, None, on_record=on_record)
-    program_with(processor).apply(**{"in": orders(0, 1, 0)})
-    assert not caplog.messages  # No call is given a changed copy.
-    program_with(processor).apply(**{"in": orders(*[0] * 30, 1)})
-    test = TestDriver(program_with(processor))
-    test.send("in", *orders(0, 1, 0))
-    test.read("out")
-    assert ["has the type tuple" in line for line in caplog.messages] == [True, True]
-
-
 def test_the_factory_of_a_defaultdict_of_numbers_is_not_tried():
     ids = itertools.count()
     processor = state_class(dict[int, int], lambda: defaultdict(ids.__next__), lambda x, n: x[n])
     assert one_by_one(processor) == ["0", "1", "0", "1", "0", "2"]
-
-
-def test_a_factory_that_cannot_be_compared_stops_no_program():
-    def factory():
-        return defaultdict(functools.partial(np.mean, np.ones(3)))
-
-    processor = state_class(dict[int, float], factory, lambda x, n: x[n])
-    assert one_by_one(processor) == by_python(processor)
-
-
-def test_a_cluster_warns_once_and_fails_no_row(cluster, caplog):
-    rows = [Order(str(number % 7), number) for number in range(100)]
-    cluster.create_topic("in", partitions=4).write(rows, key="item")
-    program = program_with(state_class(list, list, lambda x, n: len(append(x, (n,)))))
-    program.run(cluster, until="end", num_stream_threads=2)
-    assert len(cluster.topic("out").read()) == len(rows)
-    assert sum("annotate State.x as list[tuple[int, ...]]" in x for x in caplog.messages) == 1
 
 
 def test_a_function_may_replace_its_deque_with_a_longer_one():
@@ -433,28 +338,12 @@ def test_a_function_may_replace_its_deque_with_a_longer_one():
     assert test.read("out") == [1, 3, 6, 10, 14, 18]
 
 
-def test_a_function_that_drops_the_limit_of_its_deque_is_told_to_change_the_default(caplog):
-    def on_record(self, order):
-        self.recent = deque([*self.recent, order.amount])
-        return sum(self.recent)
-
-    program, state = Streams("shop"), type("Endless", (Window,), {"on_record": on_record})
-    program.stream("in", Order).group_by("item").process(dataclass(state), returns=int).to("out")
-    test = TestDriver(program)
-    test.send("in", *orders(1))
-    assert test.read("out") == [1]
-    (warning,) = caplog.messages
-    assert warning.endswith("as deque[int], with a default of that type that has no maxlen")
-
-
-def test_a_stored_deque_that_exceeds_its_limit_keeps_its_items_with_a_warning(caplog):
+def test_a_stored_container_follows_an_edit_of_its_default():
     test = TestDriver(program_with(state_class(deque[int], deque, append)))
     test.send("in", *orders(1, 2, 3, 4))
     test.upgrade(program_with(state_class(deque[int], lambda: deque(maxlen=2), append)))
-    test.send("in", *orders(5, 6))
-    assert test.read("out")[-1] == "deque([1, 2, 3, 4, 5, 6])"
-    (warning,) = caplog.messages
-    assert "State.x was stored with more items than the 2 that its default holds" in warning
+    test.send("in", *orders(5))
+    assert test.read("out")[-1] == "deque([4, 5], maxlen=2)"
 
 
 def test_a_window_starts_with_the_container_of_the_initial_value(caplog):
@@ -474,20 +363,19 @@ def test_a_window_starts_with_the_container_of_the_initial_value(caplog):
 
 
 @pytest.mark.parametrize(
-    ("initial", "returns", "words"),
-    [
-        (0, float, None),
-        ([], set[int], None),
-        ([(1, 2)], list, "total[...] has the type tuple"),
-        ([[0]] * 2, list[list[int]], "is the same object as"),
-    ],
+    ("initial", "returns", "first"),
+    [(0, float, 0.0), ([], set[int], set()), ([(1, 2)], list, [(1, 2)]), ({1: 2}, None, {1: 2})],
 )
-def test_an_initial_value_is_checked_unless_the_annotation_converts_it(
-    initial, returns, words, caplog
-):
-    run = Run(lambda rows: rows.group_by("item").fold(initial, lambda x, _: x, returns=returns))
-    assert len(run.results(Order("tea", 1), Order("cup", 1))) == 2
-    assert [words in line for line in caplog.messages] == ([True] if words else [])
+def test_the_annotation_converts_an_initial_value_of_another_class(initial, returns, first):
+    seen = []
+
+    def add(total, order):
+        seen.append(repr(total))
+        return total
+
+    run = Run(lambda rows: rows.group_by("item").fold(initial, add, returns=returns))
+    run.results(Order("tea", 1))
+    assert seen == [repr(first)]
 
 
 def test_a_fold_over_a_union_restores_each_class(caplog):
@@ -507,3 +395,20 @@ def test_a_fold_over_a_union_restores_each_class(caplog):
     run = Run(lambda rows: rows.group_by("item").fold(Idle(), add, returns=Idle | Busy))
     assert [run.results(order)[0]["recent"] for order in orders(1, 2, 3)] == [[1], [1, 2], [2, 3]]
     assert not caplog.messages
+
+
+@dataclass
+class Visit:
+    position: tuple[float, float]
+    tag: tuple[str, int] = ("", 0)
+
+
+def test_a_tuple_in_a_row_is_a_json_array_of_its_length():
+    program = Streams("visits")
+    program.stream("in", Visit).with_columns(east=col("position").list.get(1)).to("out")
+    test = TestDriver(program)
+    test.send("in", b'{"position":[1,2.5],"tag":["a",1]}')
+    assert test.read("out") == [{"position": [1, 2.5], "tag": ["a", 1], "east": 2.5}]
+    for wrong in (b'{"position":[1]}', b'{"position":[1,2],"tag":[1,"a"]}'):
+        with pytest.raises(FailedRecordError, match=r"position|tag"):
+            test.send("in", wrong)

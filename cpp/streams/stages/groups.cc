@@ -271,7 +271,14 @@ std::vector<columns::ColumnPtr> GroupingStage::finish(std::vector<columns::RowEr
     if (!aggregate_.fold) return results;
     const Fold& fold = *aggregate_.fold;
     std::vector<std::string_view> states;
-    for (const auto& one : folded_) states.push_back(arena()->copy(one.state.value_or("")));
+    const bool is_text = fold.format == columns::Format::plain &&
+                         (fold.schema[0].type.kind == columns::Kind::text ||
+                          fold.schema[0].type.kind == columns::Kind::bytes);
+    for (const auto& one : folded_) {
+        // After a zero byte, the function keeps what columns do not hold, such as a time's zone.
+        const std::string_view state = one.state ? std::string_view(*one.state) : "";
+        states.push_back(arena()->copy(is_text ? state : state.substr(0, state.find('\0'))));
+    }
     const std::vector<bool> all(fold.schema.size(), true);
     return decode_values(fold.format, fold.schema, all, states, arena(), failures).columns;
 }

@@ -16,8 +16,8 @@ Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | N
 class SourceRecord(Generic[OffsetT]):
     """A record that a source has read, and the offset that stands after it.
 
-    Keys and values that are bytes, str or None are sent as they are, all others as JSON. An offset
-    is a value that JSON can hold; do not change it after yielding it. None keeps the last offset.
+    Keys and values that are bytes, str or None are sent as they are, all others as JSON. The offset
+    comes back as it was yielded, like the state of a stream program. None keeps the last offset.
 
     Examples
     --------

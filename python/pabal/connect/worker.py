@@ -270,7 +270,7 @@ class Worker(Connectors):
         definition = define(name, connector, options, self._new_secrets())
         if self.group is not None:
             definition.check_shareable()
-            definition.warn_of_changes(define(name, definition.properties, {}, self._new_secrets()))
+            definition.check_unchanged(define(name, definition.properties, {}, self._new_secrets()))
         return definition
 
     def _permitted(self, variables: set[str], name: str, config: Mapping[str, Any]) -> Definition:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -168,4 +169,15 @@ UUID = ValueType(
 )
 
 
-JSON = ValueType("JSON data", "json", load=from_json, dump=to_json)
+def _items_of(value: object) -> object:
+    """Write the containers that typed columns keep as lists in the same way."""
+    if isinstance(value, set | frozenset):
+        return sorted(value, key=None if set(map(type, value)) in ({int}, {str}) else repr)
+    if isinstance(value, deque):
+        return list(value)
+    raise TypeError(f"a {type(value).__name__} cannot be written as JSON")
+
+
+JSON = ValueType(
+    "JSON data", "json", load=from_json, dump=functools.partial(to_json, unknown=_items_of)
+)

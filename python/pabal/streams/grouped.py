@@ -142,8 +142,8 @@ class Grouped(_Groups[T]):
 
         Its method ``on_record(row, context)`` gets the rows of the key in order of time, and
         ``on_time(context)`` the timers of `Context.call_at`. Both may yield results. ``returns`` is
-        the type of the results if the methods have no annotation. The object is stored as JSON, and
-        a field that would come back changed causes a warning in the log.
+        the type of the results if the methods have no annotation. The object is stored after each
+        call, and comes back as it was left.
 
         Examples
         --------

@@ -20,7 +20,6 @@ from pabal.connect.config.kafka_transforms import KafkaTransforms, from_table
 from pabal.connect.config.options import MAX_TASKS, Options, take_options
 from pabal.connect.config.permissions import Permissions
 from pabal.connect.config.secrets import HIDDEN, ScrubbingLogger, Secrets, has_reference
-from pabal.connect.json_copies import is_built_in, json_warning
 from pabal.connect.sources.rows import topic_name
 from pabal.connect.tasks.calls import Caller
 
@@ -97,16 +96,16 @@ class Definition:
             return
         raise ConfigError(f"connector {self.name} cannot run in a group: {reason}")
 
-    def warn_of_changes(self, rebuilt: Definition) -> None:
-        """Log each setting that differs in the definition that workers make of `properties`."""
-        kind, log = type(self.connector), ScrubbingLogger(self.name, self.secrets.scrub)
-        for name in () if is_built_in(kind) else fields.settings_of(kind):
-            values = getattr(self.connector, name), getattr(rebuilt.connector, name)
-            remedy = "annotate the types that it holds, such as dict[int, str] or tuple[str, ...]"
-            if name in self.config and (
-                warning := json_warning(f"the setting {name}", *values, remedy)
-            ):
-                log.warning("%s", warning)
+    def check_unchanged(self, rebuilt: Definition) -> None:
+        """Refuse a setting that differs in the definition that workers make of `properties`."""
+        kind = type(self.connector)
+        for name in () if kind.__module__.startswith("pabal.") else fields.settings_of(kind):
+            given, copy = getattr(self.connector, name), getattr(rebuilt.connector, name)
+            if name in self.config and isinstance(given, dict | list) and given != copy:
+                raise ConfigError(
+                    f"other workers would get the setting {name} changed, because it is stored as "
+                    "JSON; annotate the types that it holds, such as dict[int, str]"
+                )
 
 
 def checked_name(name: object, what: str) -> str:

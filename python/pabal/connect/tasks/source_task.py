@@ -19,8 +19,7 @@ from pabal.connect.claims import Claims
 from pabal.connect.config.error import TopicRefused
 from pabal.connect.config.options import MAX_TASKS
 from pabal.connect.entries import Entry, plan
-from pabal.connect.json_copies import is_built_in, json_warning
-from pabal.connect.offsets import OwnedPart, compact_json
+from pabal.connect.offsets import OwnedPart
 from pabal.connect.source_items import Gathered, Headers
 from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.pipeline import Converted, records_of
@@ -29,14 +28,14 @@ from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.rows import announced_columns
 from pabal.rows.announced_columns import Announcement
+from pabal.rows.places import Place
+from pabal.rows.tagged_json import tagged, untagged
+from pabal.rows.value_types import FieldError
 
 _COMMIT_SECONDS = 0.1
 # A source has recovered after this time, not at a commit: it may start over and fail again.
 _STABLE_SECONDS = 10.0
-_CHANGED_OFFSET = (
-    "read() changes its offset in place, so a commit can store the offset of a record that was not "
-    "sent yet, and a restart would skip that record; yield a new dict or list each time"
-)
+_OFFSET = Place("offset")
 
 
 class PlanningTask(Task):
@@ -50,9 +49,11 @@ class PlanningTask(Task):
         if not all(isinstance(part, Mapping) and parts.count(part) == 1 for part in parts):
             raise ConfigError('partitions() must return distinct mappings, e.g. [{"table": "a"}]')
         copies = json.loads(json.dumps(parts, default=dict))
-        for part, copy in () if is_built_in(source.partitions) else zip(parts, copies, strict=True):
-            if warning := json_warning("context.part", dict(part), copy):
-                self.warn(warning)
+        for part in (part for part, copy in zip(parts, copies, strict=True) if dict(part) != copy):
+            raise ConfigError(
+                f"the part {part} would come back changed from JSON; in partitions(), use only "
+                "None, bool, numbers, str, list, and dict with str keys"
+            )
 
         def replace(entries: dict[str, Entry]) -> None:
             if self.name in entries and entries[self.name].tasks == [self.planned]:
@@ -98,7 +99,7 @@ class SourceTask(Task):
             reader = _Reader(self, call, source, sender)
             while not self.stopping.is_set():
                 if self.should_run:
-                    reader.read(owned.offset)
+                    reader.read(sender.as_yielded(owned.offset))
                 else:
                     self.rest(call, source)
 
@@ -151,7 +152,7 @@ class _Reader:
             sender.announce()
         has_moved, self._acknowledged = sender.commits > self._acknowledged, sender.commits
         if has_moved and sender.offset is not None:
-            self._call(source.committed(sender.offset))
+            self._call(source.committed(sender.as_yielded(sender.offset)))
         if task.should_run:
             task.enter("RUNNING")
             if monotonic() >= self._stable_at:
@@ -195,8 +196,10 @@ class _Sender:
         topics: LiveTopics,
     ) -> None:
         self._announced = announced  # What the source has said, and is not stored yet.
-        self.offset: object = owned.offset  # After the last item that was sent.
-        self._last_offset = owned.offset, compact_json(owned.offset)  # As it was committed.
+        self.offset: object = owned.offset  # After the last item that was sent, as it is stored.
+        # The offsets of pabal's own sources are plain JSON, and are never changed in place.
+        readers = (cls for cls in type(source).__mro__ if "read" in vars(cls) and cls is not Source)
+        self._is_built_in = any(cls.__module__.startswith("pabal.") for cls in readers)
         self.commits = 0
         self._task = task
         self._source = source
@@ -230,6 +233,10 @@ class _Sender:
             if self._failure is None:
                 self.commit()
 
+    def as_yielded(self, offset: object) -> object:
+        """Return a stored offset as the source has yielded it."""
+        return offset if self._is_built_in else untagged(offset, _OFFSET)
+
     def _commit_overdue(self, done: threading.Event) -> None:
         seen = self.commits
         with contextlib.suppress(Exception):  # The task's thread raises `_failure`.
@@ -245,31 +252,16 @@ class _Sender:
                 raise self._failure
             if not self._has_items:
                 return
-            handed_out = self._owned.offset
             try:
                 self._owned.commit(self.offset)
             except BaseException as error:
                 self._fail(error)
-            if not is_built_in(self._source.read):
-                with contextlib.suppress(RuntimeError):  # The source's thread is changing it.
-                    self._check_offset(handed_out)
             if self._records:
                 timestamp = self._timestamp or int(since_1970() * 1000)
                 self._task.count(self._records, self._bytes, timestamp, self._topics)
             self.commits += 1
             self._has_items, self._records, self._bytes, self._topics = False, 0, 0, set()
             self._largest = 0, ""
-
-    def _check_offset(self, handed_out: object) -> None:
-        """Warn if the offset that was just committed is not what the source has yielded."""
-        if isinstance(self.offset, dict | list):
-            last, last_json = self._last_offset
-            self._last_offset = self.offset, compact_json(self._owned.offset)
-            is_reused = self.offset is last or self.offset is handed_out
-            if is_reused and self._last_offset[1] != last_json:
-                self._task.warn(_CHANGED_OFFSET)
-        if warning := json_warning("the offset", self.offset, self._owned.offset):
-            self._task.warn(warning)
 
     def _fail(self, error: BaseException) -> NoReturn:
         """End the attempt. If the error is that of one table's topic, the others go on."""
@@ -312,6 +304,9 @@ class _Sender:
             if self._failure is not None:
                 raise self._failure
             try:
+                offset = getattr(item, "offset", None)
+                if not self._is_built_in:
+                    offset = _stored_form(offset)
                 if isinstance(item, SourceRecord):
                     self._add_record(item)
                 elif isinstance(item, SourceBatch):
@@ -335,9 +330,9 @@ class _Sender:
                 is_empty = type(item) is Offset or (
                     isinstance(item, SourceBatch) and len(item.values) == 0
                 )
-                self._has_items = not is_empty or item.offset not in (None, self.offset)
-            if item.offset is not None:
-                self.offset = item.offset
+                self._has_items = not is_empty or offset not in (None, self.offset)
+            if offset is not None:
+                self.offset = offset
 
     def _add_record(self, item: SourceRecord[Any]) -> None:
         self._origin = item.topic
@@ -422,6 +417,13 @@ class _Sender:
 
     def _create(self, topic: str) -> None:
         self._live_topics.create(topic, self._source.topic_config(topic))
+
+
+def _stored_form(offset: object) -> object:
+    try:
+        return tagged(offset, _OFFSET)
+    except FieldError as error:
+        raise ConfigError(f"{error.field}: {error.reason}") from None
 
 
 def _all_encoded(items: Sequence[Any]) -> list[bytes | None]:

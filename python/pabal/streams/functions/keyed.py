@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-import contextlib
-import copy
+import json
 import types
 import typing
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from collections.abc import Callable, Iterable, MutableSequence, MutableSet, Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from pabal import _core
 from pabal.rows.annotated_types import value_type
 from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import Schema
+from pabal.rows.json_values import to_json
+from pabal.rows.places import Place
 from pabal.rows.row_types import RowType
+from pabal.rows.tagged_json import tagged, untagged
 from pabal.rows.type_hints import shown
 from pabal.rows.unions import classes_of
 from pabal.rows.value_types import FieldError, Member, ValueType, raise_first
+from pabal.streams.functions.code_text import code_text
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
 from pabal.streams.functions.keyed_runner import KeyedRunner, Slot
 from pabal.streams.functions.signatures import UNKNOWN, Signature, item_of
-from pabal.streams.functions.state_checks import StateCheck
-from pabal.streams.functions.state_remedies import Declared
 
 __all__ = ["KeyedCall", "fold_call", "process_call"]
+
+_TAGGED = b'{"state":'  # Earlier releases stored the columns of the class, as "fields".
 
 
 @dataclass(frozen=True)
@@ -33,19 +34,13 @@ class KeyedCall:
     """The function of a step with keys. The extension's ``keyed_function_from`` takes this."""
 
     label: str
-    result: RowType  # For a fold, its schema and format are also those of the state.
+    result: RowType  # For a fold, the state starts with a record of this type.
     state_fields: Schema
     columns: Schema  # Of the input.
     record_columns: Sequence[str]  # Those that the function reads, e.g. "@offset".
     key: Schema  # Empty if the function does not read the key.
-    open: Callable[..., KeyedRunner]  # Called for each plan, without arguments.
-
-    def for_test(self) -> KeyedCall:
-        """Return the call whose function sees its state as if each row were a batch.
-
-        Other runs keep the user's object as long as they can: a copy could spoil a right result.
-        """
-        return replace(self, open=partial(self.open, is_test=True))
+    open: Callable[[], KeyedRunner]  # Called for each plan.
+    logic: str  # The code of the user's functions, by which a start notices an edit.
 
 
 def process_call(
@@ -92,37 +87,39 @@ def process_call(
     members = (Member("fields", "value", state), Member("timers", "timers", value_type(list[int])))
     stored = ValueType("state", "structure", members=members, build=Slot)
     slots = RowType(Slot, "state", stored.type.fields, "json", stored)
-    codec, declared = slots.codec, Declared(processor.__name__, processor)
-    row_type = methods["on_record"].rows(rows, 1)
+    place = Place("", [processor])
 
-    def encode(slot: Slot) -> bytes | None:
-        frame, errors = codec.frame((slot,))
-        if errors:
-            raise_first(errors, "fields")
-        return frame.encode("json")[0]
+    def encode(slot: Slot) -> bytes:
+        return _text({"state": tagged(slot.value, place), "timers": slot.timers})
 
-    def decode_value(data: bytes) -> object:
-        (slot,), errors = codec.objects(_core.Frame.decode("json", slots.schema, [data]))
-        raise_first(errors, "fields")
-        return slot.value
+    def decode(data: bytes) -> Slot:
+        if data.startswith(_TAGGED):
+            found = json.loads(data)
+            return Slot(untagged(found["state"], place), found["timers"])
+        (slot,) = slots.decode([data])
+        return Slot(place.completed(slot.value), slot.timers)
 
-    def open_runner(*, is_test: bool = False) -> KeyedRunner:
-        check = StateCheck(label, declared, decode_value, is_test=is_test)
-        return KeyedRunner(
-            label,
-            row_type,
-            result,
-            new_value=processor,
-            encode=encode,
-            decode=lambda states: check.restored(slots.decode(states)),
-            needs_copy=check.needs_copy,
-            end_batch=check.end_batch,
-            on_record=on_record,
-            on_time=on_time if "on_time" in methods else None,
-        )
-
+    runner = KeyedRunner(
+        label,
+        methods["on_record"].rows(rows, 1),
+        result,
+        new_value=processor,
+        encode=encode,
+        decode=decode,
+        on_record=on_record,
+        on_time=on_time if "on_time" in methods else None,
+    )
     fields = state.type.fields
-    return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, open_runner)
+    logic = "".join(code_text(method.function) for method in methods.values())
+    return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner, logic)
+
+
+def _text(data: object) -> bytes:
+    """The core writes floats much faster than `json`, but those that JSON lacks as texts."""
+    text = to_json(data)
+    if 'NaN"' in text or 'Infinity"' in text:
+        text = json.dumps(data, separators=(",", ":"))
+    return text.encode(errors="surrogatepass")
 
 
 def _state_type(processor: type) -> ValueType:
@@ -136,6 +133,14 @@ def _state_type(processor: type) -> ValueType:
             raise TypeError(
                 f"process({processor.__name__}): the field {field.attribute} needs a default, "
                 "with which a new key starts"
+            )
+    for name in dir(processor):
+        value = getattr(processor, name, None) if name[0] != "_" else None
+        is_field = name in getattr(processor, "__dataclass_fields__", [name])
+        if isinstance(value, MutableSequence | MutableSet | dict) and not (value or is_field):
+            raise TypeError(
+                f"process({processor.__name__}): {name} has no annotation, so all keys would share "
+                "it and it would not be stored; make it a field, or annotate it as a ClassVar"
             )
     return value_type(processor)
 
@@ -187,41 +192,49 @@ def fold_call(
     annotation = signature.returned() if returns is None else returns
     result = signature.result(type(initial) if annotation is UNKNOWN else annotation)
     label, codec = signature.label, result.codec
+    place = Place("", [result.annotation], initial)
+    is_text = result.format == "plain" and result.schema[0].type.kind in ("text", "bytes")
 
-    def encode(slot: Slot) -> bytes | None:
-        if slot.value is None:
+    def record_of(total: object) -> bytes:
+        if total is None:
             raise FieldError("", f"expected {result.name}, got None")
-        frame, errors = codec.frame((slot.value,))
+        frame, errors = codec.frame((total,))
         if errors:
             raise_first(errors)
-        return frame.encode(result.format)[0]
+        return frame.encode(result.format)[0] or b""
+
+    def encode(slot: Slot) -> bytes:
+        """The engine reads the record up to a zero byte; see ``stages/groups.cc``."""
+        record = record_of(slot.value)
+        if is_text:
+            return record
+        own = _text(tagged(slot.value, place))
+        return b"%b\0%b" % (record, b"" if own == record else own)
+
+    def decode(data: bytes) -> Slot:
+        record, is_tagged, own = data.partition(b"\0")
+        if is_tagged and not is_text:
+            return Slot(untagged(json.loads(own or record), place), [])
+        return Slot(place.completed(result.decode([data])[0]), [])
 
     def on_record(slot: Slot, row: object, _: Context) -> Sequence[object]:
         slot.value = function(slot.value, row)
         return ()
 
     try:
-        first = encode(Slot(initial, []))
+        # It is usual to write 0 for a float and [] for a set; the annotation then decides.
+        total = decode(record_of(initial))
+        first = encode(Slot(initial, []) if type(initial) is type(total.value) else total)
     except FieldError as error:
         raise TypeError(f"{label}: the initial value is invalid: {error}") from None
-    start = _core.Frame.decode(result.format, result.schema, [first])
-    row_type = signature.rows(rows, 1)
-    with contextlib.suppress(Exception):
-        initial = copy.deepcopy(initial)  # The caller may change it before the program runs.
-    declared = Declared("total", result.annotation, initial)
-
-    def open_runner(*, is_test: bool = False) -> KeyedRunner:
-        check = StateCheck(label, declared, lambda data: result.decode([data])[0], is_test=is_test)
-        return KeyedRunner(
-            label,
-            row_type,
-            None,
-            new_value=lambda: check.first_total(result.objects(start)[0]),
-            encode=encode,
-            decode=lambda states: check.restored([Slot(x, []) for x in result.decode(states)]),
-            needs_copy=check.needs_copy,
-            end_batch=check.end_batch,
-            on_record=on_record,
-        )
-
-    return KeyedCall(label, result, result.schema, rows.schema, (), (), open_runner)
+    runner = KeyedRunner(
+        label,
+        signature.rows(rows, 1),
+        None,
+        new_value=lambda: decode(first).value,
+        encode=encode,
+        decode=decode,
+        on_record=on_record,
+    )
+    logic = code_text(function)
+    return KeyedCall(label, result, result.schema, rows.schema, (), (), lambda: runner, logic)

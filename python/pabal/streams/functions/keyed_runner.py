@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import bisect
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone
 from typing import Any
@@ -31,7 +31,6 @@ class Slot:
 
     value: Any  # The user's object.
     timers: list[int]  # Sorted, in microseconds since 1970.
-    needs_check: bool = False  # When the batch ends.
 
 
 @dataclass
@@ -52,19 +51,16 @@ class KeyedOutcome:
 class KeyedRunner:
     """The runner of ``process`` and ``fold``.
 
-    The state is encoded after each call. That checks its types while the row is known, and the
-    next call can be undone if it raises. The next call in a batch gets the user's own object,
-    unless ``needs_copy`` asks for the decoded one.
+    The state is encoded after each call. So a value that cannot be stored fails its own row, and
+    the next call can be undone if it raises.
     """
 
     label: str
     rows: RowType
     result: RowType | None  # None if the calls have no results.
     new_value: Callable[[], object]
-    encode: Callable[[Slot], bytes | None]
-    decode: Callable[[Sequence[bytes]], list[Slot]]
-    needs_copy: Callable[[Slot, bytes], bool]
-    end_batch: Callable[[Iterable[tuple[object, bytes]]], None]  # Gets the states to check.
+    encode: Callable[[Slot], bytes]
+    decode: Callable[[bytes], Slot]
     on_record: Callable[[Slot, Any, Context], Sequence[object]]
     on_time: Callable[[Slot, Context], Sequence[object]] | None = None
 
@@ -105,14 +101,10 @@ class _KeyedBatch:
         self._result_codec = None if runner.result is None else runner.result.codec
         self._results: list[_core.Frame] = []
         self._merged_count = 0  # The first frames of `_results` hold those of many calls.
-        saved = {key: state for key, state in enumerate(states) if state is not None}
         self._slots: dict[int, Slot] = {}
         self._unreadable: dict[int, Exception] = {}
-        try:
-            self._slots.update(zip(saved, runner.decode(list(saved.values())), strict=True))
-        except (TypeError, ValueError):
-            for key in saved:
-                self._restore(key)
+        for key in range(len(states)):
+            self._restore(key)
 
     def key(self, index: int) -> object:
         values = tuple(self._keys[name][index] for name in self._key_names)
@@ -145,8 +137,6 @@ class _KeyedBatch:
         outcome.states[key] = state
         if state is None:
             self._slots.pop(key, None)
-        elif runner.needs_copy(slot, state):
-            self._restore(key)
         else:
             self._slots[key] = slot
         for _ in results:
@@ -176,11 +166,6 @@ class _KeyedBatch:
             slot = self._slots.get(key)
             timers = slot.timers if slot and runner.on_time is not None else []
             outcome.next_timers.append(timers[0] if timers else _END_OF_TIME)
-        runner.end_batch(
-            (slot.value, state)
-            for key, slot in self._slots.items()
-            if slot.needs_check and (state := outcome.states[key]) is not None
-        )
         if runner.result is not None:
             outcome.values = _core.Frame.concatenate([runner.result.frame([]), *self._results])
         return outcome
@@ -197,7 +182,7 @@ class _KeyedBatch:
         self._slots.pop(key, None)
         if (state := self.outcome.states[key]) is not None:
             try:
-                (self._slots[key],) = self.runner.decode([state])
+                self._slots[key] = self.runner.decode(state)
             except (TypeError, ValueError) as error:
                 self._unreadable[key] = error
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -17,13 +17,11 @@ from pabal._base.real_time import since_1970
 from pabal.streams.changes import StateChange, continuation, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import Failures
-from pabal.streams.functions.keyed import KeyedCall
 from pabal.streams.offline import in_memory
 from pabal.streams.offline.in_memory import EPOCH, MILLISECOND, Moment
 from pabal.streams.program import Streams
 from pabal.streams.queries import TableView
 from pabal.streams.reports import with_sources
-from pabal.streams.steps import Step, rebuilt
 from pabal.streams.times import Times, times_of
 from pabal.streams.windows import total
 
@@ -351,19 +349,13 @@ def _read_with_keys(plan: _core.Plan) -> set[str]:
     return {plan.topics[node.topic].name for node in sources if node.topic is not None}
 
 
-def _for_test(step: Step, inputs: tuple[Step, ...]) -> Step:
-    if isinstance(step.call, KeyedCall):
-        return replace(step, inputs=inputs, call=step.call.for_test())
-    return step if inputs == step.inputs else replace(step, inputs=inputs)
-
-
 class _Version:
     """A program as it was when the test got it."""
 
     def __init__(self, program: Streams, records: Mapping[str, list[in_memory.NewRecord]]) -> None:
         if not isinstance(program, Streams):
             raise TypeError(f"a test needs a pabal.Streams, not {type(program).__name__}")
-        steps = rebuilt(program._steps.ordered(), _for_test)
+        steps = program._steps.ordered()
         self.failures = Failures(program)
         self._plan = partial(program._plan, steps, self.failures)
         self.plan = self.plan_for(records)
