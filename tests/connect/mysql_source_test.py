@@ -266,14 +266,6 @@ def test_a_replica_takes_over_within_a_transaction_unless_it_lacks_changes() -> 
                 reader.read()
 
 
-def test_indexed_columns_that_ignore_case_are_named(
-    database: Any, reader: Reader, caplog: pytest.LogCaptureFixture
-) -> None:
-    database.query("create table t (code char(2) primary key, note text)")
-    reader.read()
-    assert re.search(r"stream programs compare \w+\.t\.code as plain text", caplog.text)
-
-
 def test_collations_are_described(database: Any, reader: Reader) -> None:
     database.query(
         "create table t (id int primary key, a text, b text collate utf8mb4_bin,"

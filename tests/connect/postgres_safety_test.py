@@ -174,17 +174,6 @@ def test_the_tables_that_inherit_from_a_named_one_are_sent_or_reported(shop):
     assert "public.w inherits from a named one, but has no primary key" in shop.problem()
 
 
-def test_columns_that_programs_compare_otherwise_are_named(shop, caplog):
-    shop.run(
-        "create type level as enum ('low', 'high'); create type grade as enum ('a', 'b');"
-        "create collation any_case (provider = icu, locale = 'und', deterministic = false);"
-        "alter table t add l level, add g grade, add a text collate any_case, add b text,"
-        "add c char(5), add v varchar(5)"
-    )
-    shop.start()
-    assert "stream programs compare public.t.l, public.t.a, public.t.c as plain text" in caplog.text
-
-
 def test_collations_are_described(shop):
     shop.run(
         "create collation any_case (provider = icu, locale = 'und', deterministic = false);"

@@ -276,6 +276,37 @@ def test_restores_fail_overs_and_a_lost_log_are_noticed(postgres: Postgres) -> N
         assert len(reader.read()) == 500
 
 
+def test_a_slot_that_is_taken_over_fails_over_too(database: Any, reader: Reader) -> None:
+    if database.info.server_version < 17_0000:
+        pytest.skip("slots fail over since PostgreSQL 17")
+    slot = f"taken_{database.info.dbname}"
+    database.execute("create publication shop for table orders")
+    database.execute("select pg_create_logical_replication_slot(%s, 'pgoutput')", [slot])
+    reader.source = PostgresSource(reader.source.dsn, slot=slot, publication="shop", snapshot=False)
+    reader.read()
+    query = "select failover from pg_replication_slots where slot_name = %s"
+    assert database.execute(query, [slot]).fetchone() == (True,)
+
+
+def test_a_slot_that_was_idle_for_too_long_says_so(database: Any) -> None:
+    if database.info.server_version < 18_0000:
+        pytest.skip("idle slots expire since PostgreSQL 18")
+    with Postgres() as server, server.connect() as own:
+        own.execute(ORDERS)
+        reader = Reader(PostgresSource(server.dsn("postgres")))
+        reader.read()
+        own.execute("alter system set idle_replication_slot_timeout = '1s'")
+        own.execute("select pg_reload_conf()")
+
+        def has_expired() -> bool:
+            own.execute("checkpoint")
+            return any(own.execute("select invalidation_reason from pg_replication_slots").fetchone())
+
+        assert is_true_by(monotonic() + TIMEOUT, has_expired)
+        with pytest.raises(ConfigError, match="longer than idle_replication_slot_timeout"):
+            reader.read()
+
+
 def test_the_slot_follows_a_fail_over(database: Any) -> None:
     if database.info.server_version < 17_0000:
         pytest.skip("slots fail over since PostgreSQL 17")

@@ -50,7 +50,7 @@ def polled(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Polled]:
         settings = {"options": options, "password": PASSWORD}
     with closing(connection):
         connection.cursor().execute(f"create table {NAME} (id integer primary key, at timestamp)")
-        source = TableSource(request.param, tables=[ODD_NAME], delay=3600, **settings)
+        source = TableSource(request.param, tables=[ODD_NAME], column="id", delay=3600, **settings)
         yield Polled(connection.cursor(), Reader(source))
 
 
@@ -86,7 +86,8 @@ def test_columns_are_declared(postgres: Postgres) -> None:
             "create table t as select 1 id, now() at, 1.5::numeric(8,2) price, 'x'::bytea raw,"
             " '::1'::inet ip, '[0.12345678901234567890]'::jsonb doc, null::date unknown"
         )
-    (sent,) = Reader(TableSource("psycopg", postgres.dsn(name), tables=["t"], delay=0)).read()
+    source = TableSource("psycopg", postgres.dsn(name), tables=["t"], column="id", delay=0)
+    (sent,) = Reader(source).read()
     kinds = ["int64", "timestamptz", "decimal(8,2)", "bytes", "text", "variant"]
     assert json.loads(sent.headers["columns"]) == dict(zip(sent.value, kinds))
     assert "[0.12345678901234567890]" in sent.raw_value
@@ -140,6 +141,20 @@ def test_a_row_from_the_future_hides_no_later_change(
     add(3, 2002)
     assert polled.ids() == [3]
     assert (polled.ids(), caplog.text) == ([], "")
-    add(4, 2037)  # Too many to list.
-    assert polled.ids() == [4]
-    assert "ahead of the database's clock" in caplog.text
+    for number in range(4, 8):  # Too many to list.
+        add(number, 2037)
+    add(8, 2003)
+    assert polled.ids() == [8]
+    assert "5 rows have times in at that are ahead" in polled.reader.status["problems"][ODD_NAME]
+    polled.cursor.execute(f"update {NAME} set at = '2004-01-31 12:00:00' where id between 4 and 7")
+    assert polled.ids() == [4, 5, 6, 7]
+    assert "problems" not in polled.reader.status
+
+
+def test_only_a_source_that_has_an_offset_goes_on_without_a_column(polled: Polled) -> None:
+    polled.add(1)
+    with pytest.raises(ConfigError, match=r"set column .* would miss updates"):
+        polled.ids(column=None)
+    assert polled.ids(column="id") == [1]
+    polled.add(2)
+    assert polled.ids(column=None) == [2]

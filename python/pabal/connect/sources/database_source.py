@@ -191,23 +191,6 @@ class DatabaseSource(Source[LogOffset]):
             announcement = replace(encoder.announcement, collations=table.collations)
             self.context._announce({encoder.topic: announcement})
         self._announced = tables
-        self._note_own_orders(changed)
-
-    def _note_own_orders(self, tables: Iterable[Table]) -> None:
-        """Log the columns in which the result of a stream program may differ from that of SQL."""
-        names = [
-            f"{table}.{column.name}"
-            for table in tables
-            for column in table.columns
-            if column.has_own_order and self._is_selected(table, column)
-        ]
-        if names:
-            self.context.log.warning(
-                "stream programs compare %s as plain text, but the database by a collation, by an "
-                "enum's order or without the padding of char(n), so filters, joins, groups, min "
-                "and max may differ from SQL; copies do not",
-                self._listed(names),
-            )
 
     @staticmethod
     def _listed(names: Sequence[str]) -> str:

@@ -39,10 +39,7 @@ class Column:
     precision: int = 6  # Digits after the seconds of a time.
     nullable: bool = True
     version: str = field(default="", compare=False)  # Changes with its values, as the table's does.
-    # The database does not compare its values as their texts: it ignores case or padding, or it is
-    # an enum.
-    has_own_order: bool = field(default=False, compare=False)
-    # Most texts have one, so only a program that compares this column warns of it.
+    # Most texts have one, so only a program that compares this column is refused.
     collation: Collation | None = field(default=None, compare=False)
 
 

@@ -39,6 +39,7 @@ PollOffset = dict[str, list[Any]]
 
 PAGE_ROWS = 2000  # Also the most rows that an offset lists.
 _NULLS_SECONDS = 300  # Between two searches for nulls, which may read the whole table.
+_IN_UTC = "correct them, or poll a view that converts them to the time zone of that clock"
 _ISO_DAY = re.compile(r"\d{4}-\d\d-\d\d")
 _PLACEHOLDERS = {"qmark": "?", "format": "%s", "pyformat": "%s", "numeric": ":{}", "named": ":p{}"}
 # Drivers for databases that have the standard's FETCH, but no LIMIT.
@@ -79,10 +80,9 @@ class TableSource(PollingSource[PollOffset]):
         Names such as ``orders`` or ``sales.orders``. Each table is a part with a task of its own.
     key : sequence of str
         The columns that identify a row.
-    column : str, optional
-        An indexed column that grows with each change, such as ``updated_at``. By default it is the
-        key's first column, which finds only inserts. Rows in which it is null are reported as a
-        problem.
+    column : str
+        An indexed column that grows with each change, such as ``updated_at``. If rows are never
+        updated, it may be the key. Rows in which it is null are reported as a problem.
     delay : float
         The longest time, in seconds, that a transaction takes to commit after it has set
         ``column``. The source can miss the rows of a slower transaction.
@@ -125,7 +125,7 @@ class TableSource(PollingSource[PollOffset]):
         self._resources = ExitStack()
         self._maxima: deque[tuple[float, object]] = deque()  # When the column had which maximum.
         self._types: dict[str, str] = {}  # Of the columns that have had a value.
-        self._problems: dict[str, str] = {}
+        self._problems: dict[str, str] = {}  # By their cause.
         self._nulls_due = 0.0  # When to look for rows that polling cannot find.
 
     def is_local(self) -> bool:
@@ -159,10 +159,12 @@ class TableSource(PollingSource[PollOffset]):
             self.open()
             for table in self.tables:
                 self._check_columns(table)
+        self._require_column()
         return [f"polls {t} by {self._order[0]} into topic {self._topic(t)}" for t in self.tables]
 
     def status(self) -> Mapping[str, object]:
-        return {"problems": dict(self._problems)} if self._problems else {}
+        problem = "; ".join(filter(None, self._problems.values()))
+        return {"problems": {self.context.part["table"]: problem}} if problem else {}
 
     def end(self) -> float:
         self._nulls_due = 0.0
@@ -173,6 +175,8 @@ class TableSource(PollingSource[PollOffset]):
 
     def read(self, offset: PollOffset | None) -> Iterator[SourceItem[PollOffset]]:
         table = self.context.part["table"]
+        if offset is None:  # Earlier releases took the key for the column, and such sources go on.
+            self._require_column()
         current: PollOffset = {"floor": [], "sent": [], **(offset or {})}
         while True:
             if (revised := self._revised(table, current)) != current:
@@ -196,6 +200,13 @@ class TableSource(PollingSource[PollOffset]):
                     yield item
                 self._complete_at = now
             yield None
+
+    def _require_column(self) -> None:
+        if self.column is None:
+            raise ConfigError(
+                "set column to one that grows with each change, such as updated_at, or polling "
+                f"would miss updates; if rows are only inserted, set it to {self.key[0]}"
+            )
 
     def _topic(self, table: str) -> str:
         return topic_name(self.topic_prefix or self.context.name, table)
@@ -232,15 +243,15 @@ class TableSource(PollingSource[PollOffset]):
         self._nulls_due = now + _NULLS_SECONDS
         nulls = " or ".join(f"{self._quoted(name)} is null" for name in self._order)
         query = f"select count(*) from {self._quoted(*table.split('.'))} where {nulls}"
-        self._problems = {}
+        self._problems["nulls"] = ""
         if count := self._query(query)[1][0][0]:
-            self._problems[table] = (
+            self._problems["nulls"] = (
                 f"polling misses rows with null in {' or '.join(self._order)}, of which there are "
                 f"{count}: give them a value, or poll a view that does"
             )
 
     def _maximum(self, table: str, offset: PollOffset) -> object:
-        """Return the highest value of the column, apart from a few times in the future."""
+        """Return the highest value of the column, apart from times in the future."""
         column, source = self._quoted(self._order[0]), f"from {self._quoted(*table.split('.'))}"
         highest = self._query(f"select max({column}) {source}")[1][0][0]
         if isinstance(highest, date):
@@ -252,17 +263,18 @@ class TableSource(PollingSource[PollOffset]):
             return highest
         query = f"select count(*), min({column}) {source} where {is_ahead}"
         count, first = self._query(query)[1][0]
+        ahead = f"times in {self._order[0]} that are ahead of the database's clock"
+        self._problems["future"] = ""
         if not count:
             return highest
-        is_passed = offset["floor"] and str(first) <= offset["floor"][0][2]
-        if count < PAGE_ROWS // 2 and not is_passed:
-            return self._query(f"select max({column}) {source} where not ({is_ahead})")[1][0][0]
-        self.context._warn(
-            f"polling has passed times in column {self._order[0]} of {table} that are ahead of the "
-            "database's clock, so it misses rows that are written with the present time; unless "
-            "all writers use one time zone, correct these rows and reset the offsets"
-        )
-        return highest
+        if offset["floor"] and str(first) <= offset["floor"][0][2]:
+            self._problems["future"] = (
+                f"polling has passed {ahead}, so it misses rows with the present time: {_IN_UTC}, "
+                "and reset the offsets"
+            )
+        elif count >= PAGE_ROWS // 2:
+            self._problems["future"] = f"{count} rows have {ahead}, and may wait for it: {_IN_UTC}"
+        return self._query(f"select max({column}) {source} where not ({is_ahead})")[1][0][0]
 
     def _settled(self, table: str, offset: PollOffset) -> tuple[float, object]:
         """Return the latest maximum of the column that is ``delay`` old, and when it was seen."""
@@ -292,7 +304,7 @@ class TableSource(PollingSource[PollOffset]):
         }
         if not values:
             return Offset(offset)
-        operation = changes.UPDATE if self.column else changes.INSERT
+        operation = changes.INSERT if self._order[0] == self.key[0] else changes.UPDATE
         headers = {
             changes.OPERATION: operation,
             changes.TABLE: table.encode(),

@@ -141,9 +141,7 @@ def describe(connection: Connection, schema: str, table: str) -> Table:
             nullable=nullable == "YES",
         )
         kind = None if declared in ("enum", "set") else _kind_of_collation(collation)
-        # Nearly all texts ignore case. Those with an index are the ones that queries join on.
-        is_joined = bool(index) and kind == "loose"
-        columns.append(replace(found, has_own_order=is_joined, collation=kind))
+        columns.append(replace(found, collation=kind))
         if index == "PRI":  # Without a primary key, a unique one takes its place.
             key[int(places.get(name, len(columns)))] = name
     return Table(schema, table, tuple(columns), in_key_order(key))

@@ -58,16 +58,12 @@ _TYPE_VERSIONS = """
             and not attisdropped order by attnum)), '' order by part)
     from parts join pg_type on pg_type.oid = part group by root
 """
-# Enums whose order is not that of their labels, and texts that are equal although they differ,
-# as those of char(n) are whatever their padding.
-_OWN_COMPARISONS = """
-    select attrelid, attname from pg_attribute
-        join pg_type t on t.oid = atttypid left join pg_collation c on c.oid = attcollation
+# Enums whose order is not that of their labels.
+_RANKED = """
+    select attrelid, attname from pg_attribute join pg_type t on t.oid = atttypid
     where attrelid = any(%s::oid[]) and attnum > 0 and (
-        not collisdeterministic or typoutput::text ~ '(citext|bpchar)out$' or (
-            select array_agg(enumlabel order by enumsortorder)
-                <> array_agg(enumlabel order by enumlabel)
-            from pg_enum where enumtypid in (atttypid, typbasetype)))
+        select array_agg(enumlabel order by enumsortorder) <> array_agg(enumlabel order by enumlabel)
+        from pg_enum where enumtypid in (atttypid, typbasetype))
 """
 # The locales C and POSIX, and the provider `builtin`, order texts by their bytes. Version 14 has no
 # `datlocprovider`.
@@ -104,10 +100,14 @@ _HEIRS = """
     from heirs join pg_class c on c.oid = child join pg_namespace n on n.oid = relnamespace
     where relpersistence <> 't' order by nspname, relname
 """
+# Versions before 17 have neither `invalidation_reason` nor `failover`.
 _SLOT = f"""
     select (confirmed_flush_lsn - '0/0')::int8, coalesce({LOG_END} - restart_lsn, 0)::int8,
-        wal_status = 'lost', active, database = current_database() and plugin = 'pgoutput'
-    from pg_replication_slots where slot_name = %s
+        coalesce(to_jsonb(s) ->> 'invalidation_reason',
+            case wal_status when 'lost' then 'wal_removed' end),
+        active, database = current_database() and plugin = 'pgoutput',
+        to_jsonb(s) ->> 'failover' = 'false' and not pg_is_in_recovery()
+    from pg_replication_slots s where slot_name = %s
 """
 
 
@@ -116,9 +116,10 @@ class Slot(NamedTuple):
 
     confirmed: int
     held_bytes: int
-    is_lost: bool
+    invalidation_reason: str | None
     is_active: bool
     is_suitable: bool
+    lacks_failover: bool | None
 
 
 class Catalog:
@@ -167,16 +168,16 @@ class Catalog:
         type_versions: dict[int, str] = {}
         if own_types:
             type_versions.update(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
-        special = set(self.connection.execute(_OWN_COMPARISONS, [list(by_oid)]))
+        ranked = self.connection.execute(_RANKED, [list(by_oid)])
         collated = self.connection.execute(_COLLATIONS, [list(by_oid)])
-        collations: dict[Any, Any] = dict.fromkeys(special, "sorting")  # Enums have no collation.
+        collations: dict[Any, Any] = dict.fromkeys(ranked, "sorting")  # Enums have no collation.
         collations |= {(oid, name): kind for oid, name, kind in collated}
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
                 column = self._column(name, type_oid, modifier, nullable)
                 version = f"{number} {type_oid} {type_versions.get(type_oid)}"
-                column = replace(column, version=version, has_own_order=(oid, name) in special)
-                columns[oid].append(replace(column, collation=collations.get((oid, name))))
+                collation = collations.get((oid, name))
+                columns[oid].append(replace(column, version=version, collation=collation))
                 if place is not None:
                     keys[oid][place] = name
         return {

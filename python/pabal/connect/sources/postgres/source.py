@@ -55,6 +55,12 @@ from pabal.connect.sources.rows import (
 from pabal.rows import changes
 
 _RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.
+_INVALIDATIONS = {
+    "wal_removed": "which grew beyond max_slot_wal_keep_size",
+    "idle_timeout": "because it was not read for longer than idle_replication_slot_timeout",
+    "rows_removed": "because the primary removed rows that it needs; turn hot_standby_feedback on",
+    "wal_level_insufficient": "because the wal_level of the primary was not logical",
+}
 _QUIET_WAIT = 3.0  # Seconds that the server may take before the status says what for.
 _ROW_CHANGES = {pgoutput.INSERT, pgoutput.UPDATE, pgoutput.DELETE}
 
@@ -175,7 +181,7 @@ class PostgresSource(LogSource):
         warnings = self._disk_warnings()
         if slot := self._catalog.slot(self._slot):
             facts["held_log_bytes"] = slot.held_bytes
-            if slot.is_lost:
+            if slot.invalidation_reason:
                 warnings.append(f"slot {self._slot} has lost its log; {RESNAPSHOT}")
             elif not slot.is_active and (mebibytes := slot.held_bytes >> 20):
                 rounded = 1 << mebibytes.bit_length() - 1  # Each new text is logged.
@@ -320,7 +326,7 @@ class PostgresSource(LogSource):
         if not self._offset:
             # Without a snapshot, a slot that an administrator has prepared says where to start.
             prepared = not self.snapshot and self._has_publication() and self._find_slot()
-            if prepared and not prepared.is_lost:
+            if prepared and not prepared.invalidation_reason:
                 self._offset = self._offset_at(prepared.confirmed)
             else:
                 self._drop_slot()
@@ -378,11 +384,9 @@ class PostgresSource(LogSource):
                 f"replication slot {self._slot} does not exist any more, so changes may be lost: "
                 "it was dropped, or the database failed over or was restored"
             )
-        if slot.is_lost:
-            raise LogLost(
-                f"replication slot {self._slot} has lost its log, which grew beyond "
-                "max_slot_wal_keep_size"
-            )
+        if reason := slot.invalidation_reason:
+            cause = _INVALIDATIONS.get(reason, reason)
+            raise LogLost(f"replication slot {self._slot} has lost its log, {cause}")
         return slot
 
     def _offset_at(self, lsn: int) -> LogOffset:
@@ -446,6 +450,8 @@ class PostgresSource(LogSource):
         self._await_release()
         yield None  # Commits the offset, which must not be acknowledged on the new connection.
         with closing(Stream(self.dsn)) as self._stream:
+            if self._intact_slot().lacks_failover:
+                yield from self._stream.enable_failover(self._slot)
             yield from self._stream.start(self._slot, self._publication, offset["commit"])
             # PostgreSQL starts at the slot's position if that is later, and does not say so.
             confirmed = self._intact_slot().confirmed

@@ -49,6 +49,10 @@ class Stream:
         _, lsn, snapshot, _ = yield from run(self._connection, command)
         return pgoutput.parse_lsn(lsn), snapshot
 
+    def enable_failover(self, slot: str) -> Generator[None, None, None]:
+        """Let the standbys keep a copy of a slot that was created without that."""
+        yield from run(self._connection, f"ALTER_REPLICATION_SLOT {quoted(slot)} (FAILOVER)")
+
     def start(self, slot: str, publication: str, lsn: int) -> Generator[None, None, None]:
         """Ask for the transactions that commit at ``lsn`` or later."""
         names = quoted(publication).replace("'", "''")

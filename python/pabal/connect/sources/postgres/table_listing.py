@@ -151,6 +151,7 @@ def _listing(
 ) -> Listing:
     entries = [(one.member, one.schema_member) for one in (table, *ancestors)]
     member = table.member or {}
+    is_excepted = any((one or {}).get("prexcept") for one, _ in entries)  # FOR ALL TABLES EXCEPT
     versions = sorted(one.version for one in (table, *partitions))
     listing = Listing(
         table.oid,
@@ -160,8 +161,8 @@ def _listing(
         is_logged=table.is_logged,
         is_readable=table.is_readable,
         is_owned=table.is_owned,
-        is_published=publication.has_all_tables or any(map(any, entries)),
-        is_member=bool(member),
+        is_published=not is_excepted and (publication.has_all_tables or any(map(any, entries))),
+        is_member=bool(member) and not is_excepted,
         has_filter=bool(member.get("prqual")) and not table.schema_member,
         family=[one.oid for one in (table, *partitions, *ancestors)],
         version=repr((publication.version, entries, versions)),
@@ -176,6 +177,8 @@ def _listing(
     leaves = [one for one in (table, *partitions) if one.kind != "p"]
     listing.harm = next(_harms(table, leaves, listing.unsent_columns, publication), None)
     listing.flaw = next(_flaws(table, leaves, listing.unsent_columns), None)
+    if is_excepted:
+        listing.flaw = "is in the EXCEPT list of the publication: take it out of that list"
     return listing
 
 
