@@ -36,8 +36,7 @@ bool is_exact_real(std::string_view number, double value, Form form) {
         const auto narrow = static_cast<float>(value);
         if (static_cast<double>(narrow) != value) return prints_as(narrow, number);
     }
-    return (number.size() <= always_kept_digits && std::isnormal(value)) ||
-           prints_as(value, number);
+    return (number.size() <= always_kept_digits && std::isnormal(value)) || is_kept_by_real(number);
 }
 
 // Returns false for a leap second, and for a fraction of a microsecond.

@@ -30,6 +30,7 @@ public:
     // Makes `read` fail rather than ignore a member or lose a digit; see exact_values.h. All
     // columns must be wanted.
     void require_exact_values();
+    void allow_other_members() { root_.is_exact = false; }  // Of the row; not within its fields.
 
     // Appends a row. If that fails, the columns may hold a part of it; see `truncate`.
     bool read(std::string_view text);

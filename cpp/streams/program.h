@@ -79,8 +79,10 @@ struct Source {
     // or all.
     enum class Translation { foreign, new_columns, all };
     Translation translation = Translation::foreign;
-    // The schema was inferred from some records, so the source warns of what it loses of others.
-    bool is_inferred = false;
+    // If the schema was taken from some records, the source stops at one of which results would
+    // lose something: a part of one of these columns, or a member that is no column.
+    std::vector<std::size_t> exact_columns;
+    bool needs_all_members = false;
     // The columns with timestamps that a table stores, but on which no result depends.
     std::vector<std::size_t> unused_times;
 };

@@ -196,12 +196,11 @@ def test_a_source_with_transforms_withdraws_the_columns_that_it_announced(shop, 
         assert announced_columns.read(clients, shop.sales) is None
 
 
-def test_a_program_names_a_column_that_it_groups_against_its_collation(shop, caplog):
+def test_a_program_refuses_to_group_a_column_against_its_collation(shop):
     shop.report().run(until="end")
-    assert "collation" not in caplog.text
     shop.rebuild("id integer primary key, shop text collate nocase, cents integer")
-    shop.report().run(until="end")
-    assert f"agg(cents) compares the column 'shop' of {shop.sales} by its bytes" in caplog.text
+    with pytest.raises(ValueError, match=f"the column 'shop' of {shop.sales} by its bytes"):
+        shop.report().run(until="end")
 
 
 @pytest.mark.parametrize(("read", "annotation"), [("table", int | None), ("stream", int)])

@@ -1,7 +1,6 @@
 """What programs make of the records of sources, and what they tell sinks."""
 
 import json
-import logging
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
@@ -142,7 +141,7 @@ def test_a_source_without_a_class_needs_a_record(cluster):
         Streams("site", bootstrap_servers=cluster).table("pages")
 
 
-def test_a_source_without_a_class_reports_a_new_column(cluster, caplog):
+def test_a_source_without_a_class_stops_at_a_new_column(cluster):
     def send(row, types):
         with cluster.producer() as producer:
             headers = {"op": "insert", "columns": json.dumps(types)}
@@ -152,9 +151,9 @@ def test_a_source_without_a_class_reports_a_new_column(cluster, caplog):
     site = Streams("site", bootstrap_servers=cluster)
     pages = site.table("pages")
     send({"id": 1, "body": "new"}, {"id": "int32", "body": "text"})
-    with caplog.at_level(logging.WARNING, "pabal"):
-        assert pages.head() == [{"id": 1}]
-    assert "records of pages have the column 'body'" in caplog.text
+    assert pages.select("id").head() == [{"id": 1}]
+    with pytest.raises(Exception, match="pages has the new column 'body'"):
+        pages.head()
 
 
 @pytest.mark.parametrize("order", [sorted, reversed])

@@ -1,13 +1,17 @@
-"""A start names the columns that a program compares otherwise than their database does."""
+"""A start refuses to compare a column otherwise than its database does."""
 
 import re
 from dataclasses import dataclass
 
 import pytest
 
+import pabal
+from pabal.rows import announced_columns
 from pabal.rows.announced_columns import Announcement
 from pabal.streams import Streams, col
-from pabal.streams.collations import collation_warnings
+from pabal.streams.collations import check_comparisons
+from pabal.streams.live.clients import Clients
+from streams.live import BROKERS
 
 
 @dataclass
@@ -27,9 +31,25 @@ class City:
 ANNOUNCED = {
     "people": Announcement({}, [], collations={"city": "loose", "name": "sorting"}),
     "cities": Announcement({}, [], collations={"code": "loose", "name": "loose"}),
+    "codes": Announcement({}, [], collations={"city": "padded"}),
 }
 COUNT = col("id").len()
 LOWER = col("city").str.to_lowercase()
+
+
+@pytest.fixture(scope="module")
+def clients():
+    with pabal.Cluster(config=BROKERS) as cluster, Clients(cluster, {}) as made:
+        announced_columns.write(made, ANNOUNCED)
+        yield made
+
+
+def refused_column(program, clients):
+    try:
+        check_comparisons(program._steps.ordered(), clients)
+    except ValueError as error:
+        return "{1}.{0}".format(*re.search(r"the column '(\w+)' of (\w+)", str(error)).groups())
+    return None
 
 
 @pytest.mark.parametrize(
@@ -58,27 +78,30 @@ LOWER = col("city").str.to_lowercase()
         ),
     ],
 )
-def test_only_columns_that_are_compared_are_named(report, named):
+def test_only_columns_that_are_compared_are_refused(clients, report, named):
     program = Streams("report")
     people = program.table("people", Person, key="id")
     report(people, program.table("cities", City, key="code")).to("out")
-    warnings = "\n".join(collation_warnings(program._steps.ordered(), ANNOUNCED.get))
-    found = re.findall(r"the column '(\w+)' of (\w+)", warnings)
-    assert sorted(f"{topic}.{name}" for name, topic in found) == named
+    assert refused_column(program, clients) in (named or [None])
 
 
-@pytest.mark.parametrize(("city", "count"), [(col("city"), 1), (col("city").str.strip_chars(), 0)])
-def test_a_padded_column_is_named_unless_it_is_stripped(city, count):
-    program, announced = Streams("report"), Announcement({}, [], collations={"city": "padded"})
-    program.table("people", Person, key="id").filter(city == "Bonn").to("out")
-    assert len(collation_warnings(program._steps.ordered(), lambda _: announced)) == count
-
-
-def test_unreadable_collations_do_not_stop_a_program():
-    def announced(_topic):
-        raise TimeoutError("no leader")
-
+@pytest.mark.parametrize(
+    ("city", "named"), [(col("city"), "codes.city"), (col("city").str.strip_chars(), None)]
+)
+def test_a_padded_column_is_refused_unless_it_is_stripped(clients, city, named):
     program = Streams("report")
+    program.table("codes", Person, key="id").filter(city == "Bonn").to("out")
+    assert refused_column(program, clients) == named
+
+
+def test_a_program_starts_once_it_says_that_it_compares_bytes(cluster):
+    with Clients(cluster, {}) as clients:
+        announced_columns.write(clients, ANNOUNCED)
+    rows = [Person(1, "Bonn", "", ""), Person(2, "bonn", "", "")]
+    cluster.create_topic("people").write(rows, key="id")
+    program = cluster.streams("report", application_server="off")
     program.table("people", Person, key="id").group_by("city").agg(COUNT).to("out")
-    warnings = collation_warnings(program._steps.ordered(), announced)
-    assert warnings == ["cannot check the collations of people: no leader"]
+    with pytest.raises(ValueError, match=r'its collation in the database .* collation="binary"'):
+        program.run(until="end")
+    program.run(until="end", collation="binary")
+    assert len(cluster.topic("out").read(latest=True)) == 2

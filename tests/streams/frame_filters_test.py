@@ -1,8 +1,10 @@
-"""A filter chooses the rows that Polars does, in `read` and in a program, or the program warns."""
+"""A filter chooses the rows that Polars does, in `read` and in a program, or it is refused."""
 
 import itertools
 import operator
+import re
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 
 import polars as pl
@@ -105,14 +107,16 @@ def test_a_text_filter_finds_the_boundary(cluster, sign):
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
-def test_a_program_equals_polars_or_warns(cluster, caplog, seed):
+def test_a_program_equals_polars_or_is_refused(cluster, seed):
     random = Random(seed)
     for make in (random_filter(random) for _ in range(12)):
         wanted, condition = FRAME.filter(make(pl.col))["n"].to_list(), make(col)
         for kind in (None, Log, "apply"):
-            caplog.clear()
-            found = by_apply(condition) if kind == "apply" else by_program(cluster, kind, condition)
-            assert found == wanted or "Polars" in caplog.text, (kind, condition)
+            run = by_apply if kind == "apply" else partial(by_program, cluster, kind)
+            try:
+                assert run(condition) == wanted, (kind, condition)
+            except ValueError as error:
+                assert re.search("ordered categories|32-bit floats", str(error))
 
 
 @pytest.mark.parametrize(
@@ -120,22 +124,23 @@ def test_a_program_equals_polars_or_warns(cluster, caplog, seed):
     [
         (None, col("share") >= 0.7, pl.col("share") >= 0.7),
         (None, col("share") == 0.1, pl.col("share") == 0.1),
-        (Log, col("share").round(6) >= 0.7, pl.col("share") >= 0.7),
-        (None, (col("share") * 100).round(4) >= 70, pl.col("share") * 100 >= 70),
+        (Log, col("share") >= 1.5, pl.col("share") >= 1.5),
+        (Log, col("share").cast("float32") >= 0.7, pl.col("share") >= 0.7),
+        (None, (col("share") * 100).cast("float32") >= 70, pl.col("share") * 100 >= 70),
+        (None, col("level").cast(str) > "info", pl.col("level").cast(str) > "info"),
         (Log, col("level").is_in(["error", "critical"]), pl.col("level") >= "error"),
         (Log, col("wide") * 2 > 0.2, pl.col("wide") * 2 > 0.2),
     ],
 )
-def test_the_remedies_are_right_without_a_warning(cluster, caplog, kind, condition, wanted):
+def test_the_remedies_are_right(cluster, kind, condition, wanted):
     assert by_program(cluster, kind, condition) == FRAME.filter(wanted)["n"].to_list()
-    assert "Polars" not in caplog.text
 
 
-def test_the_maximum_of_a_category_warns(cluster, caplog):
+def test_the_maximum_of_a_category_is_refused(cluster):
     program = cluster.streams(next(NAMES), application_server="off")
     program.stream("logs").group_by("wide").agg(col("level").max()).to(program.id)
-    program.run(until="end")
-    assert "compares the ordered categories in column 'level' of logs" in caplog.text
+    with pytest.raises(ValueError, match="the ordered categories in column 'level' of logs"):
+        program.run(until="end")
 
 
 def test_parts_of_lists_and_structures(cluster, caplog):
@@ -151,23 +156,22 @@ def test_parts_of_lists_and_structures(cluster, caplog):
         assert len(rows) == topic.count(make(col)) == len(frame.filter(make(pl.col)))
 
 
-def test_a_comparison_of_16_bit_floats_warns(cluster, caplog):
+def test_a_comparison_of_16_bit_floats_is_exact_or_refused(cluster):
     frame = pl.DataFrame({"n": [0, 1], "half": pl.Series([0.1, 0.7]).cast(pl.Float16)})
     (topic := cluster.create_topic(next(NAMES))).write(
         frame.with_columns(all=pl.concat_list("half"))
     )
     assert topic.count("n == 1") == 1
-    assert "Polars" not in caplog.text
 
-    for name, value in ("half", "half"), ("all", "all[0]"):
+    for value in ("half", "all[0]"):
         assert topic.count(f"{value} == 0.0999755859375") == 1
-        assert f"the 16-bit floats in column {name!r} of {topic.name}" in caplog.text
+        with pytest.raises(ValueError, match=r"16-bit floats, .* write 0\.0999755859375"):
+            topic.count(f"{value} >= 0.1")
 
-    for value, has_warning in (col("half"), True), (col("half").round(3), False):
-        caplog.clear()
-        rows = cluster.streams(topic.name).stream(topic.name).filter(value == 0.1).head()
-        assert ("16-bit floats" in caplog.text) == has_warning
-        assert has_warning or [row["n"] for row in rows] == [0]
+    rows = cluster.streams(topic.name).stream(topic.name)
+    with pytest.raises(ValueError, match="16-bit floats"):
+        rows.filter(col("half") == 0.1).head()
+    assert [row["n"] for row in rows.filter(col("half").round(3) == 0.1).head()] == [0]
 
 
 def test_a_product_beyond_32_bits_is_larger_than_any_bound(cluster):

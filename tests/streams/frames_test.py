@@ -12,7 +12,7 @@ from polars.testing import assert_frame_equal
 
 from pabal.rows.layout import DESCRIBING
 from pabal.schemas import JsonSchemaSerializer
-from pabal.streams import catalog, col
+from pabal.streams import StreamsError, catalog, col
 
 NOON = datetime(2026, 1, 31, 12)
 SALES = pl.DataFrame(
@@ -118,15 +118,44 @@ def test_a_restart_keeps_the_columns_that_its_sample_lacks(cluster, monkeypatch)
     assert cluster.streams("to-out").stream("sales").columns == ["item"]
 
 
-def test_what_inferred_columns_lose_is_a_warning(cluster, caplog):
-    sales = cluster.create_topic("sales", 1)
-    sales.write(pl.DataFrame({"at": pl.Series([1001]).cast(pl.Datetime("ns"))}))
-    program = cluster.streams("copy", application_server="off")
-    program.stream("sales").to("out")
-    sales.write({"tip": 1})
+@pytest.mark.parametrize(
+    ("build", "is_lost"),
+    [
+        (lambda rows: rows, True),
+        (lambda rows: rows.drop("n").filter(col("user").struct.field("id") > 0), True),
+        (lambda rows: rows.select("n", col("user").struct.field("id")), False),
+        (lambda rows: rows.group_by("n").agg(col("n").len().alias("count")), False),
+    ],
+)
+@pytest.mark.parametrize("later", [{"tip": 1}, {"user": {"id": 2, "tip": 1}}])
+def test_a_new_field_stops_a_program_that_would_lose_it(cluster, build, is_lost, later):
+    def defined():
+        program = cluster.streams("copy", application_server="off")
+        build(program.stream("sales")).to("out")
+        return program
+
+    (sales := cluster.create_topic("sales", 1)).write({"n": 1, "user": {"id": 1}})
+    (program := defined()).run(until="end")
+    sales.write({"n": 2, "user": {"id": 2}} | later)
+    if is_lost:
+        with pytest.raises(StreamsError, match='unknown member "tip"'):
+            program.run(until="end")
+        program = defined()
     program.run(until="end")
-    assert ".000001001" in caplog.text
-    assert 'unknown member "tip"' in caplog.text
+    _, last = cluster.topic("out").read().values
+    assert ("'tip': 1" in str(last)) == is_lost
+
+
+def test_nanoseconds_stop_a_program_that_would_cut_them(cluster):
+    ticks = pl.DataFrame(
+        {"at": pl.Series([1_700_000_000_000_001_001]).cast(pl.Datetime("ns", "UTC"))}
+    )
+    cluster.create_topic("sales", 1).write(ticks.with_columns(n=1))
+    program = cluster.streams("copy", application_server="off")
+    assert program.stream("sales", time="at").select("n").head() == [{"n": 1}]
+    program.stream("sales").select("at").to("out")
+    with pytest.raises(StreamsError, match=r"\.000001001.*nanoseconds"):
+        program.run(until="end")
 
 
 def test_objects_with_ids_as_names_and_deep_ones_pass_as_json(cluster):
@@ -162,22 +191,3 @@ def test_columns_are_inferred_within_an_envelope(cluster, form):
         sales.write(row, key="id", value_serializer=serializer)
     assert run(cluster, read="table").to_dicts() == [row]
     assert cluster.topic("out").read().keys == sales.read().keys
-
-
-@dataclass
-class Visit:
-    id: int
-    till: int
-    size: str
-    at: datetime
-
-
-@pytest.mark.parametrize(
-    ("index", "columns", "named"),
-    [(None, ["id"], ""), (None, ["till", "size", "at"], "at, size, till"), ("id", ["id"], "id")],
-)
-def test_what_a_class_takes_from_a_frame_is_a_warning(cluster, caplog, index, columns, named):
-    frame = SALES.select("id", "till", "size", "at").head(1)
-    cluster.create_topic("sales", 1).write(frame.to_pandas().set_index(index) if index else frame)
-    run(cluster, lambda rows: rows.select(columns), kind=Visit)
-    assert [f"results have {named} as" in text for text in caplog.messages] == [True] * bool(named)

@@ -93,7 +93,8 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
         source.spelling_error = options.text("spelling_error");
         source.example_key = options.text("example_key");
     }
-    source.is_inferred = options.has("inferred");
+    source.exact_columns = options["exact_columns"].cast<std::vector<std::size_t>>();
+    source.needs_all_members = options.is_set("needs_all_members");
     source.unused_times = options["unused_times"].cast<std::vector<std::size_t>>();
     source.translator = options.function("translator");
     using Translation = streams::Source::Translation;

@@ -5,7 +5,6 @@
 #include <array>
 #include <charconv>
 #include <functional>
-#include <set>
 
 #include "base/crc32c.h"
 #include "base/plural.h"
@@ -29,7 +28,6 @@ constexpr std::int64_t widest_timestamp = 1'000'000'000'000'000;
 // The years 1985 to 2128 in seconds, which as milliseconds are days in the first months of 1970.
 constexpr std::int64_t earliest_seconds = 500'000'000;
 constexpr std::int64_t latest_seconds = 5'000'000'000;
-constexpr std::size_t most_losses = 16;  // Of the warnings about inferred columns, for each task.
 
 Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
@@ -331,8 +329,7 @@ private:
             errors->clear();
             decoded = read_unused_times_apart(rows, errors);
         }
-        if (source_.is_inferred && source_.format == columns::Format::json)
-            warn_of_losses(rows, *errors);
+        if (source_.needs_all_members || !source_.exact_columns.empty()) stop_at_loss(rows, *errors);
         return with_values(std::move(rows), decoded.columns);
     }
 
@@ -363,53 +360,39 @@ private:
             decoded.columns[index] = read_values(rows, wanted, &rejected).columns[index];
             std::erase_if(rejected, [&](const auto& error) { return has_failed[error.row]; });
             if (rejected.empty()) continue;
-            const std::string& name = source_.schema[index].name;
-            warn_of_loss(rows, rejected[0].row, name,
-                         fmt::format("the table stores a null in its unused column {} ({})", name,
-                                     rejected[0].message));
+            warn_once(rows, rejected[0].row,
+                      fmt::format("the table stores a null in its unused column {} ({})",
+                                  source_.schema[index].name, rejected[0].message));
         }
         return decoded;
     }
 
-    void warn_of_loss(const Frame& rows, std::uint32_t row, const std::string& field,
-                      std::string message) {
-        if (!losses_.insert(field).second) return;
-        report({.step = node_.step.label,
-                .topic = source_.topic,
-                .partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[row]),
-                .offset = numbers_in(rows, meta::offset)[row],
-                .field = field,
-                .message = std::move(message),
-                .reason = Drop::ignored,
-                .count = 0});
-    }
-
     // Finds the members that are no columns, and the digits that a column cannot hold.
-    void warn_of_losses(const Frame& rows, const std::vector<columns::RowError>& errors) {
+    void stop_at_loss(const Frame& rows, const std::vector<columns::RowError>& errors) {
         columns::Schema schema = source_.schema;
         std::vector<columns::Column> values(schema.size());
         std::vector<columns::Column*> targets;
         for (std::size_t index = 0; index < schema.size(); ++index) {
-            if (!wanted_[index]) schema[index].type = {columns::Kind::json};
+            if (!std::ranges::binary_search(source_.exact_columns, index))
+                schema[index].type = {columns::Kind::json};
             values[index] = columns::nulls(schema[index].type, 0);
             targets.push_back(&values[index]);
         }
         columns::JsonReader reader(columns::JsonLayout::object, columns::JsonReader::Nulls::allowed,
                                    schema, targets, arena());
         reader.require_exact_values();
+        if (!source_.needs_all_members) reader.allow_other_members();
         std::vector<bool> has_failed(rows.row_count);
         for (const columns::RowError& error : errors) has_failed[error.row] = true;
         const columns::Column& texts = *rows.columns.back();
-        for (std::uint32_t row = 0; row < rows.row_count && losses_.size() < most_losses; ++row) {
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             if (has_failed[row] || !texts.is_valid(row) || reader.read(texts.texts[row])) continue;
-            for (columns::Column& column : values) columns::truncate(0, &column);
-            const columns::RowError loss = reader.error(row);
-            warn_of_loss(
-                rows, row, loss.field,
-                fmt::format(
-                    "the columns that were taken from the topic lose a part of this record ({}); "
-                    "start the program again if a field is new, or pass a class after the topic",
-                    loss.message));
+            return stop(fmt::format(
+                "the record at offset {} of {}-{} has more than the columns that were taken from "
+                "the topic ({}); if a field is new, define and start the program again. Otherwise, as for "
+                "nanoseconds, pass a class after the topic",
+                numbers_in(rows, meta::offset)[row], source_.topic,
+                numbers_in(rows, meta::partition)[row], reader.error(row).message));
         }
     }
 
@@ -524,7 +507,6 @@ private:
     const columns::Schema raw_{{"value", {columns::Kind::bytes}}};
     std::vector<bool> wanted_;
     std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
-    std::set<std::string> losses_;  // The fields that were warned of.
     bool is_watching_spelling_ = !source_.spelling_error.empty();
     std::string example_key_ = source_.example_key;
     bool may_respell_example_ = false;

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import struct
 from contextlib import suppress
 from dataclasses import replace
 
 from pabal import _core
-from pabal._base.notices import log_once
 from pabal.records import Record
 from pabal.rows.column_types import NULL, TEXT, Field, Type, structure_of
 from pabal.rows.json_values import from_json, to_json
@@ -14,7 +14,7 @@ from pabal.rows.layout import DESCRIBING, Layout, layout_of
 from pabal.rows.protobuf_types import message_type
 from pabal.rows.registry_formats import SCHEMA_IDS, Decoder, framed
 from pabal.search.decoding import RecordDecoder
-from pabal.search.terms import VALUE, Term, parsed
+from pabal.search.terms import VALUE, FilterError, Term, parsed, walk
 
 HEADERS = [*DESCRIBING, SCHEMA_IDS["value"]]
 
@@ -38,7 +38,7 @@ class Declarations:
         self._watched = _names(terms, "if_field")
         self._outer_fields = _outer_fields(terms)
         self._unquoted = _unquoted_fields(terms)
-        self._topic = topic
+        self._numbers = _compared_numbers(terms)
         self._subject = f"{topic}-value"
         is_needed = self._read or self._watched
         self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
@@ -80,12 +80,12 @@ class Declarations:
     def _pruned(self, whole: Type) -> Type:
         for name, kind in whole.columns.items():
             scalar = kind.item if kind.kind == "list" else kind
-            if scalar.storage == "halffloat" and name in self._read:
-                log_once(
-                    f"a filter reads the 16-bit floats in column {name!r} of {self._topic} with "
-                    "more bits, so a comparison may choose other rows than Polars; write a value "
-                    "as the rows show it, such as 0.7001953125 for 0.7"
-                )
+            for number in self._numbers.get(name, ()) if scalar.storage == "halffloat" else ():
+                near = struct.unpack("e", struct.pack("e", number))[0]
+                if near != number:
+                    raise FilterError(
+                        f"{name!r} has 16-bit floats, of which none is {number}; write {near}"
+                    )
         fields = (
             Field(name, self._pruned(kind), choices=tuple(map(to_json, kind.categories or ())))
             for name, kind in whole.columns.items()
@@ -114,6 +114,17 @@ def _unquoted_fields(terms: list[Term]) -> set[str]:
         operands = list(term._arguments)
         if term._function == "bytes" or _names(operands, "number"):
             found |= _names(operands, "member")
+    return found
+
+
+def _compared_numbers(terms: list[Term]) -> dict[str, list[float]]:
+    """Return for each field the numbers beside it that are within the range of 16-bit floats."""
+    found: dict[str, list[float]] = {}
+    for term in terms:
+        numbers = map(float, _names(list(term._arguments), "number"))
+        if small := [number for number in numbers if abs(number) <= 65504]:
+            for name in _names(list(walk(term)), "member"):
+                found.setdefault(name, []).extend(small)
     return found
 
 

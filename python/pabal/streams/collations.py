@@ -1,4 +1,4 @@
-"""Finds the steps that compare a column otherwise than the database or frame that it comes from.
+"""Refuses the steps that compare a column otherwise than the database or frame that it comes from.
 
 A program compares texts by their bytes, and computes with 64 bits. It knows neither collations nor
 the ranks of categories.
@@ -6,17 +6,21 @@ the ranks of categories.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cache
-from typing import NamedTuple
+from contextlib import suppress
+from functools import cache, partial
+from typing import Any, NamedTuple
 
-from pabal import errors
-from pabal.rows.announced_columns import Announcement
+from pabal.rows import announced_columns, topic_types
+from pabal.rows.changes import POSITION
 from pabal.rows.column_types import REAL, Type, structure_of
+from pabal.rows.layout import layout_of
 from pabal.streams.expressions.expr import Expr, column
+from pabal.streams.live.clients import Clients
 from pabal.streams.steps import Step
 
-__all__ = ["collation_warnings", "frame_warnings"]
+__all__ = ["check_comparisons", "check_frames"]
 
 _MATCH = frozenset(
     {"equal", "not_equal", "is_in", "n_unique", "approx_n_unique", "unique"}
@@ -35,7 +39,7 @@ _KEEP_COLLATION = frozenset(
 _COMPARISONS = frozenset({"equal", "not_equal", "less", "less_equal", "greater", "greater_equal"})
 # In Polars, the results of these have the 32 bits of their arguments.
 _KEEP_WIDTH = frozenset(
-    {"add", "subtract", "multiply", "divide", "modulo", "negate", "abs", "sum", "mean"}
+    {"add", "subtract", "multiply", "divide", "modulo", "negate", "abs"}
     | {"coalesce", "fill_null", "when", "clip", "min_horizontal", "max_horizontal"}
 )
 
@@ -47,70 +51,86 @@ class _Column(NamedTuple):
     name: str
     is_stripped: bool = False
     is_widened: bool = False  # The program has floats of 64 bits, whatever the topic has.
+    is_computed: bool = False
 
 
 _Origins = Mapping[str, set[_Column]]  # By the names of a step's columns.
 
 
-def collation_warnings(
-    steps: Mapping[Step, list[int]], announced: Callable[[str], Announcement | None]
-) -> list[str]:
-    """Return a warning for each column that `Steps.ordered` compare otherwise than its database."""
-    announcement_of = cache(announced)
-    warnings: dict[_Column, str] = {}
-    for step, text, function in _compared_columns(steps, "text"):
-        try:
-            announcement = announcement_of(text.topic)
-        except (errors.PabalError, TimeoutError) as error:
-            return [*warnings.values(), f"cannot check the collations of {text.topic}: {error}"]
+def check_comparisons(steps: Mapping[Step, list[int]], clients: Clients) -> None:
+    """Raise `ValueError` if `Steps.ordered` compare a column otherwise than its writer does."""
+    check_frames(steps, partial(_written_types, clients))
+    announced = cache(partial(announced_columns.read, clients))
+    compared = () if clients.settings["collation"] == "binary" else _compared_columns(steps, "text")
+    for step, text, call in compared:
+        announcement = announced(text.topic)
         collation = announcement.collations.get(text.name) if announcement else None
         if collation == "loose":
             rule = "may ignore case, accents or trailing spaces"
-            remedy = "to ignore case, compare str.to_lowercase() of it"
+            remedy = "compare str.to_lowercase() of it to ignore case, or "
         elif collation == "padded" and not text.is_stripped:
-            rule, remedy = "ignores the padding of char(n)", "compare str.strip_chars() of it"
-        elif collation == "sorting" and function in _SORT | _SORT_BY:
-            rule, remedy = "has another order", "the order is that of the collation C"
+            rule, remedy = "ignores the padding of char(n)", "compare str.strip_chars() of it, or "
+        elif collation == "sorting" and _sorts(call):
+            rule, remedy = "has another order", ""
         else:
             continue
-        warnings.setdefault(
-            text._replace(is_stripped=False),
-            f"{step.label} compares the column {text.name!r} of {text.topic} by its bytes, but its "
-            f"collation in the database {rule}, so results may differ from SQL; {remedy}",
+        raise ValueError(
+            f"{step.label} would compare the column {text.name!r} of {text.topic} by its bytes, "
+            f"but its collation in the database {rule}; {remedy}give the program "
+            'collation="binary" to compare bytes'
         )
-    return list(warnings.values())
 
 
-def frame_warnings(
+def check_frames(
     steps: Mapping[Step, list[int]], written: Callable[[str], Mapping[str, Type]]
-) -> list[str]:
-    """Like `collation_warnings`, for the frames whose columns were ``written`` to each topic."""
+) -> None:
+    """Like `check_comparisons`, for the frames whose columns were ``written`` to each topic."""
     types_of = cache(lambda topic: _with_nested(written(topic)))
-    warnings: dict[tuple[str, str], str] = {}
-    for step, text, function in _compared_columns(steps, "text"):
-        kind = types_of(text.topic).get(text.name) if function in _SORT | _SORT_BY else None
-        if kind and kind.categories is not None:
-            warnings.setdefault(
-                (text.topic, text.name),
-                f"{step.label} compares the ordered categories in column {text.name!r} of "
-                f"{text.topic} by the alphabet, and not by their rank as Polars does; list them "
-                "with is_in([...]), or compute their ranks with when()",
+    for step, text, call in _compared_columns(steps, "text"):
+        kind = types_of(text.topic).get(text.name) if _sorts(call) else None
+        if kind and list(ranks := kind.categories or ()) != sorted(map(str, ranks)):
+            raise ValueError(
+                f"{step.label} would compare the ordered categories in column {text.name!r} of "
+                f"{text.topic} by the alphabet, and not by their rank; list them with "
+                "is_in([...]), compute their ranks with when(), or compare cast(str) of the column"
             )
-    for step, real, function in _compared_columns(steps, "real"):
-        kind = types_of(real.topic).get(real.name) if function in _COMPARISONS else None
+    for step, real, call in _compared_columns(steps, "real"):
+        if call is None or call._function not in _COMPARISONS:
+            continue
+        kind = types_of(real.topic).get(real.name)
         if kind and kind.storage == "halffloat":
-            bits, wider, digits = 16, "more bits, in which 0.7 is 0.7002", 3
+            bits, code, remedy = 16, "e", "round(3)"
         elif kind and kind.form == "float32" and real.is_widened:
-            bits, wider, digits = 32, "64 bits, in which 0.7 is 0.69999999", 6
+            bits, code, remedy = 32, "f", 'cast("float32")'
         else:
             continue
-        warnings.setdefault(
-            (real.topic, real.name),
-            f"{step.label} compares the {bits}-bit floats in column {real.name!r} of {real.topic} "
-            f"with {wider}, so it may choose other rows than Polars; round the compared value, as "
-            f"with round({digits})",
-        )
-    return list(warnings.values())
+        numbers = [one._value for one in call._arguments if type(one._value) in (int, float)]
+        is_rounded = any(_rounded(number, code) != number for number in numbers)
+        if is_rounded or (real.is_computed and numbers != [0]):
+            raise ValueError(
+                f"{step.label} would compare the {bits}-bit floats in column {real.name!r} of "
+                f"{real.topic} with more bits, in which 0.7 is not 0.7; compare {remedy} of the "
+                "value to choose the rows that Polars does"
+            )
+
+
+def _sorts(call: Expr | None) -> bool:
+    return call is not None and call._function in _SORT | _SORT_BY
+
+
+def _rounded(number: Any, code: str) -> object:
+    with suppress(OverflowError):
+        return struct.unpack(code, struct.pack(code, number))[0]
+    return number
+
+
+def _written_types(clients: Clients, topic: str) -> Mapping[str, Type]:
+    """Return the types that a topic's newest records declare, except for those of a database."""
+    types: dict[str, Type] = {}
+    with suppress(ValueError):  # A malformed record fails by itself.
+        for record in topic_types.describe(clients, topic).sample:
+            types |= {} if POSITION in dict(record.headers) else layout_of(record.headers).columns
+    return types
 
 
 def _with_nested(columns: Mapping[str, Type]) -> dict[str, Type]:
@@ -121,34 +141,34 @@ def _with_nested(columns: Mapping[str, Type]) -> dict[str, Type]:
 
 def _compared_columns(
     steps: Mapping[Step, list[int]], kind: str
-) -> Iterator[tuple[Step, _Column, str]]:
-    """Yield the columns of a kind that each step compares, and the function that does so."""
+) -> Iterator[tuple[Step, _Column, Expr | None]]:
+    """Yield the columns of a kind that each step compares, and the call that does so."""
     listed = list(steps)
     origins: list[_Origins] = []
     for step, indexes in steps.items():
         inputs = [(listed[index], origins[index]) for index in indexes]
-        for value, side, function in _compared_values(step, [one for one, _ in inputs]):
+        for value, side, call in _compared_values(step, [one for one, _ in inputs]):
             for found in sorted(_columns_in(value, inputs[side][1], kind)):
-                yield step, found, function
+                yield step, found, call
         origins.append(_origins_after(step, inputs, kind))
 
 
-def _compared_values(step: Step, inputs: Sequence[Step]) -> Iterator[tuple[Expr, int, str]]:
-    """Yield what a step compares, the index of its input, and the function; none for a key."""
+def _compared_values(step: Step, inputs: Sequence[Step]) -> Iterator[tuple[Expr, int, Expr | None]]:
+    """Yield what a step compares, the index of its input, and the call; none for a key."""
     if step.kind in ("source", "with_key"):
         return
     for side, option in (0, "key"), (0, "left_key"), (1, "right_key"):
-        yield from ((part, side, "") for _, part in step.options.get(option) or ())
+        yield from ((part, side, None) for _, part in step.options.get(option) or ())
     if step.kind.startswith("join") and step.kind != "join_streams":
         for side in (0, 1) if step.kind == "join_tables" else (1,):
-            yield from ((column(part.name), side, "") for part in inputs[side].shape.key)
+            yield from ((column(part.name), side, None) for part in inputs[side].shape.key)
     values = [*_computed(step).values(), step.options.get("condition")]
     for call in _parts(one for one in values if one is not None):
         if call._function in _SORT_BY:  # The first field is the value that is picked.
             fields = [one for one in _parts(call._arguments) if one._function == "field"]
-            yield from ((one, 0, call._function) for one in fields[1:])
+            yield from ((one, 0, call) for one in fields[1:])
         elif call._function in _MATCH | _SORT:
-            yield from ((one, 0, call._function) for one in call._arguments)
+            yield from ((one, 0, call) for one in call._arguments)
 
 
 def _origins_after(step: Step, inputs: Sequence[tuple[Step, _Origins]], kind: str) -> _Origins:
@@ -197,7 +217,7 @@ def _columns_in(value: Expr, origins: _Origins, kind: str) -> set[_Column]:
     widens = kind == "real" and function in _KEEP_WIDTH
     kept = value._arguments if widens or function in _KEEP_COLLATION else ()
     found = {each for one in kept for each in _columns_in(one, origins, kind)}
-    return {real._replace(is_widened=True) for real in found} if widens else found
+    return {real._replace(is_widened=True, is_computed=True) for real in found} if widens else found
 
 
 def _parts(values: Iterable[Expr]) -> Iterator[Expr]:

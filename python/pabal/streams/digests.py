@@ -15,7 +15,7 @@ __all__ = ["digests_of"]
 _IGNORED = frozenset(
     {"history", "idle", "repartitions", "row_key", "translation", "needs_plain_keys", "checks"}
     | {"translator", "key_translator", "registry_of_values", "inferred", "detailed_types"}
-    | {"unused_times"}
+    | {"unused_times", "exact_columns", "needs_all_members"}
 )
 
 

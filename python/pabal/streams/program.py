@@ -19,8 +19,7 @@ from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.catalog import Catalog, ClusterCatalog
-from pabal.streams.class_losses import class_warnings, written_types
-from pabal.streams.collations import collation_warnings, frame_warnings
+from pabal.streams.collations import check_comparisons
 from pabal.streams.destinations import with_existing_topics
 from pabal.streams.digests import digests_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
@@ -35,7 +34,7 @@ from pabal.streams.live.clients import Clients
 from pabal.streams.live.earlier_joins import with_earlier_joins
 from pabal.streams.live.edits import Defined, Edit
 from pabal.streams.live.output_keys import OutputKeys
-from pabal.streams.live.program_topic import ProgramTopic
+from pabal.streams.live.program_topic import FORMAT, ProgramTopic
 from pabal.streams.live.reset import Leftovers, reset
 from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
@@ -441,13 +440,12 @@ class Streams:
         failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients)
         outputs = OutputKeys(clients, listing)
         plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs)
-        warnings = collation_warnings(steps, partial(announced_columns.read, clients))
-        warnings += frame_warnings(steps, partial(written_types, clients))
-        warnings += class_warnings(steps, clients)
+        if listing.format >= FORMAT:  # Programs of earlier releases go on as they were.
+            check_comparisons(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
         names = new_names(written, steps)
-        return Defined(plan, digests_of(steps), warnings, inferred, outputs.spellings, names)
+        return Defined(plan, digests_of(steps), [], inferred, outputs.spellings, names)
 
     def _source(
         self,

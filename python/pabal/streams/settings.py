@@ -23,6 +23,7 @@ __all__ = ["StreamsSettings"]
 NO_SERVER = "off"
 
 Guarantee = Literal["exactly_once_v2", "at_least_once"]
+Collation = Literal["database", "binary"]
 
 
 class StreamsSettings(ClientSettings, HttpSettings, total=False):
@@ -73,6 +74,9 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
         How long a transaction may stay open before the brokers abort it.
     default_api_timeout_ms : 60_000
         The time limit of the start, and of queries.
+    collation : "database"
+        A program compares texts by their bytes, so it refuses to compare a column that its database
+        compares by another rule. With ``"binary"``, it compares such columns too.
     """
 
     processing_guarantee: Annotated[
@@ -102,6 +106,7 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     transaction_timeout: Milliseconds | str
     default_api_timeout_ms: Annotated[Milliseconds, Setting("ms", 60_000, 1)]
     default_api_timeout: Milliseconds | str
+    collation: Annotated[Collation, Setting("choice", "database", choices=get_args(Collation))]
 
 
 STREAMS: Mapping[str, Setting] = table_of(StreamsSettings)

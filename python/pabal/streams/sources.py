@@ -21,6 +21,7 @@ from pabal.streams.functions.known_columns import KnownColumns
 from pabal.streams.functions.source_table import SourceTable
 from pabal.streams.functions.translation import Translation
 from pabal.streams.steps import Step
+from pabal.streams.used_columns import ROW, whole
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
@@ -144,6 +145,7 @@ class Reading:
             "needs_plain_keys": False,
             "inferred": self.inferred,
             "unused_times": (),
+            "exact_columns": (),
             "registry_of_values": registry_of(self.deserializer),
         }
 
@@ -211,6 +213,14 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
     if step.kind == "source" and step.shape.is_table:
         step = replace(step, options={**step.options, "unused_times": _unused_times(step, used)})
     translation: Translation | None = step.options.get("translator")
+    if (inferred := step.options.get("inferred")) and inferred.type.kind == "structure":
+        names = (field.name for field in step.options["schema"])
+        exact = {
+            "exact_columns": [index for index, name in enumerate(names) if whole(name) in used],
+            # Of records that list their columns, `KnownColumns` tells new ones from dropped ones.
+            "needs_all_members": ROW in used and not (translation and translation.known_columns),
+        }
+        step = replace(step, options={**step.options, **exact})
     if translation is None or not translation.reads_values:
         return step
     translation = replace(translation, is_table=step.shape.is_table, used=used)

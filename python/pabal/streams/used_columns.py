@@ -10,9 +10,10 @@ from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.lineage import columns_in, right_name
 from pabal.streams.steps import Step
 
-__all__ = ["KEEP_VALUES", "KEY", "columns_in", "used_columns"]
+__all__ = ["KEEP_VALUES", "KEY", "ROW", "columns_in", "used_columns", "whole"]
 
 KEY = hidden("key")  # Among the used columns, it stands for the record's key.
+ROW = hidden("row")  # It stands for any column that the rows may gain.
 _PASS_COLUMNS_ON = ("filter", "explode", "with_key", "to_stream", "unique", "merge", "table")
 KEEP_VALUES = ("implode", "top_k_by", "bottom_k_by", "min_by", "max_by")
 
@@ -27,12 +28,19 @@ def used_columns(steps: Mapping[Step, list[int]]) -> list[frozenset[str]]:
         inputs = [listed[index] for index in steps[step]]
         is_named_result = step.kind == "table" and inputs[0].kind != "source"
         if step not in used or is_named_result:
-            used[step] = {(name,) for name in step.names}
+            used[step] = {(name,) for name in (*step.names, ROW)}
         for side, earlier in enumerate(inputs):
             used[earlier] |= _read(step, side, used[step])
     return [
-        frozenset(path[0] for path in used[step] | _in_options(step, "time")) for step in listed
+        frozenset(path[0] for path in used[step] | _in_options(step, "time"))
+        | {whole(name) for name, *fields in used[step] if not fields}
+        for step in listed
     ]
+
+
+def whole(name: str) -> str:
+    """Return what stands among the used columns for one of which every digit and field matters."""
+    return hidden(f"whole {name}")
 
 
 def _paths_in(value: Expr, *fields: str) -> set[_Path]:
@@ -52,6 +60,8 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
     """Return what a step needs of an input in order to yield what is wanted."""
     if step.kind == "select":
         computed = dict(step.options["columns"])
+        if step.label.startswith("select"):  # Not `drop` or `rename`, which also list the columns.
+            wanted = wanted - {(ROW,)}
         of_record = {(name,) for name in computed.keys() - step.names}
         values = ((computed.get(name, column(name)), rest) for name, *rest in wanted | of_record)
         return {path for value, rest in values for path in _paths_in(value, *rest)}
@@ -69,6 +79,9 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
     if step.kind.startswith("join"):
         checks = (check for check in step.options.get("checks", ()) if check.side == side)
         own.update(*(_paths_in(part) for check in checks for _, part in check.columns))
+        if (ROW,) in wanted and not (side and step.names == step.inputs[0].names):
+            own.add((ROW,))
+        wanted = wanted - {(ROW,)}
         left = {path for path in wanted if path[0] in step.inputs[0].names}
         suffix = step.options["suffix"]
         right = {(right_name(step.inputs, suffix, name), *rest) for name, *rest in wanted - left}
@@ -77,7 +90,7 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
         own.add((step.options["column"], ""))
     if step.kind in _PASS_COLUMNS_ON:
         return wanted | own
-    return {(name,) for name in step.inputs[side].names} | ({(KEY,)} & (wanted | own))
+    return {(name,) for name in (*step.inputs[side].names, ROW)} | ({(KEY,)} & (wanted | own))
 
 
 def _in_options(step: Step, *names: str) -> set[_Path]:

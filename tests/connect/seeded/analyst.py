@@ -239,7 +239,7 @@ class Analyst:
         lines = [
             "from pabal.streams import Streams, col, concat, concat_str, lit, when",
             f"settings = dict(bootstrap_servers={pipeline.servers!r}, commit_interval_ms=20)",
-            "program = Streams('reports', **settings)",
+            "program = Streams('reports', collation='binary', **settings)",
         ]
         for name in sorted({name for report in outputs.values() for name in report.tables}):
             topic = self._application.topic_of(name)

@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from pabal import _core
+from pabal._base.notices import log_once
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Type, type_named
 from pabal.rows.json_values import from_json, to_json, to_text
 from pabal.rows.layout import layout_of
 from pabal.streams.functions.calls import ChangedTableError
+from pabal.streams.used_columns import ROW
 
 __all__ = ["KnownColumns"]
 
-_log = logging.getLogger("pabal.streams")
 # The types of these kinds differ only in how much they hold.
 _SIZED = ("integer", "decimal", "real", "text")
 
@@ -40,7 +40,6 @@ class KnownColumns:
     # By partition, the offset of the newest record at that time, or -1.
     newest: Mapping[int, int] = field(repr=False)
     used: frozenset[str] | None = None  # The columns on which results depend; by default all.
-    _reported: set[str] = field(default_factory=set[str], repr=False, compare=False)
 
     def followed(self, message: changes.Message, partition: int, offset: int) -> changes.Message:
         """Return a change record with the known columns. If it fits, its header stays the same.
@@ -55,8 +54,12 @@ class KnownColumns:
             return message
         # A repair deletes rows with the columns that they were written with.
         is_new = value is not None and offset > self.newest.get(partition, -1)
-        if is_new:
-            self._report_added(declared)
+        if is_new and self._is_used(ROW):
+            for name in declared.keys() - self.types.keys():
+                raise ChangedTableError(
+                    f"{self.topic} has the new column {name!r}, which the program's results would "
+                    "lack; define and start the program again, or select the columns that it needs"
+                )
         if not (self.is_own_format or changes.OPERATION in dict(headers)):
             return message
         if is_new:
@@ -107,21 +110,7 @@ class KnownColumns:
                 f"{cause}, and the program uses it; define and start the program again, after an "
                 "edit if it needs one, and it goes on with the new columns"
             )
-        self._report(name, f"{cause}; no result uses it, but queries of the table may show nulls")
-
-    def _report_added(self, declared: Mapping[str, str]) -> None:
-        for name in declared.keys() - self.types.keys():
-            self._report(
-                name,
-                f"records of {self.topic} have the column {name!r}, which the program does not "
-                "read because the topic's newest record lacked it when the program was defined; "
-                "if it is new, start the program again",
-            )
-
-    def _report(self, name: str, message: str) -> None:
-        if name not in self._reported:
-            self._reported.add(name)
-            _log.warning("%s", message)
+        log_once(f"{cause}; no result uses it, but queries of the table may show nulls")
 
 
 def _spellings(value: object) -> Iterator[object]:

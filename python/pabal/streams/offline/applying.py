@@ -17,7 +17,7 @@ from pabal._base.real_time import since_1970
 from pabal.rows.column_types import Columns, Field, Format, Type
 from pabal.rows.frames import arrow_table
 from pabal.rows.row_types import untyped
-from pabal.streams.collations import frame_warnings
+from pabal.streams.collations import check_frames
 from pabal.streams.failures import Failures
 from pabal.streams.functions.batch_runner import pandas_frame
 from pabal.streams.node import Program
@@ -58,8 +58,7 @@ def apply(
         rows, time = program._source_types[topic], 0 if is_table else now
         records[topic] = in_memory.records_of(data, rows, key.get(topic), at.get(topic), time)
     plan = program._plan(steps, failures, in_memory.InputCatalog(records))
-    for warning in frame_warnings(steps, lambda topic: _types_of(inputs.get(topic))):
-        _log.warning("%s: %s", program.id, warning)
+    check_frames(steps, lambda topic: _types_of(inputs.get(topic)))
     driver = _core.Driver(plan, 1, {}, now, None, False)
     for topic, listed in records.items():
         driver.append(topic, listed)

@@ -12,8 +12,7 @@ from pabal import _core
 from pabal._base.arguments import whole
 from pabal._base.real_time import since_1970
 from pabal.display import html_table
-from pabal.streams.class_losses import written_types
-from pabal.streams.collations import frame_warnings
+from pabal.streams.collations import check_comparisons
 from pabal.streams.failures import FailureHandler
 from pabal.streams.catalog import ClusterCatalog
 from pabal.streams.live.clients import Clients
@@ -65,8 +64,7 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
     ):
         failures = FailureHandler(program, only_logs=True)
         plan = program._plan(steps, failures, ClusterCatalog(clients))
-        for warning in frame_warnings(steps, partial(written_types, clients)):
-            _log.warning("%s: %s", program.id, warning)
+        check_comparisons(steps, clients)
         has_state = bool(plan.stores)
         counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)
