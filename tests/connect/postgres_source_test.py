@@ -300,7 +300,8 @@ def test_a_slot_that_was_idle_for_too_long_says_so(database: Any) -> None:
 
         def has_expired() -> bool:
             own.execute("checkpoint")
-            return any(own.execute("select invalidation_reason from pg_replication_slots").fetchone())
+            reason = own.execute("select invalidation_reason from pg_replication_slots")
+            return any(reason.fetchone())
 
         assert is_true_by(monotonic() + TIMEOUT, has_expired)
         with pytest.raises(ConfigError, match="longer than idle_replication_slot_timeout"):

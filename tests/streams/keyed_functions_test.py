@@ -105,7 +105,7 @@ def test_state_that_cannot_be_stored_names_its_field() -> None:
         total: int = 0
 
         def on_record(self, order: Order) -> int:
-            self.total += order.amount if order.amount > 1 else Fraction(1, 2)  # type: ignore[assignment]
+            self.total += order.amount if order.amount > 1 else Fraction(1, 2)
             return int(self.total)
 
     run = by_item(Half)

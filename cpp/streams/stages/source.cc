@@ -329,7 +329,8 @@ private:
             errors->clear();
             decoded = read_unused_times_apart(rows, errors);
         }
-        if (source_.needs_all_members || !source_.exact_columns.empty()) stop_at_loss(rows, *errors);
+        if (source_.needs_all_members || !source_.exact_columns.empty())
+            stop_at_loss(rows, *errors);
         return with_values(std::move(rows), decoded.columns);
     }
 
@@ -389,8 +390,8 @@ private:
             if (has_failed[row] || !texts.is_valid(row) || reader.read(texts.texts[row])) continue;
             return stop(fmt::format(
                 "the record at offset {} of {}-{} has more than the columns that were taken from "
-                "the topic ({}); if a field is new, define and start the program again. Otherwise, as for "
-                "nanoseconds, pass a class after the topic",
+                "the topic ({}); if a field is new, define and start the program again. "
+                "Otherwise, as for nanoseconds, pass a class after the topic",
                 numbers_in(rows, meta::offset)[row], source_.topic,
                 numbers_in(rows, meta::partition)[row], reader.error(row).message));
         }

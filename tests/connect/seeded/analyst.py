@@ -32,6 +32,7 @@ _OF_OWN_TABLES = {
 }
 _STOPS = {
     "a column is gone": "is gone, and the program uses it",
+    "a column is new": "has the new column",
     "a column has another type": r"is now \S+ instead of",
     "the key has changed": r"the key of \S+ is now",
     "the keys have another schema": r"the keys of \S+ have got another schema",

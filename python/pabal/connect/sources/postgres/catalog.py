@@ -62,7 +62,8 @@ _TYPE_VERSIONS = """
 _RANKED = """
     select attrelid, attname from pg_attribute join pg_type t on t.oid = atttypid
     where attrelid = any(%s::oid[]) and attnum > 0 and (
-        select array_agg(enumlabel order by enumsortorder) <> array_agg(enumlabel order by enumlabel)
+        select array_agg(enumlabel order by enumsortorder)
+            <> array_agg(enumlabel order by enumlabel)
         from pg_enum where enumtypid in (atttypid, typbasetype))
 """
 # The locales C and POSIX, and the provider `builtin`, order texts by their bytes. Version 14 has no
