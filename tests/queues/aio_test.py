@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 
 import pytest
 
@@ -124,3 +125,16 @@ async def test_a_cancelled_job_has_a_readable_reason(own_office, caplog):
         running = asyncio.create_task(queue.run(work))
         await asyncio.wait([running])
     assert "failed on try 1 of 5: its task was cancelled" in caplog.text
+
+
+async def test_a_job_does_not_see_the_context_of_the_one_before(own_office):
+    name, seen = contextvars.ContextVar("name", default=None), []
+
+    async def work(job):
+        seen.append(name.get())
+        name.set(job.value)
+
+    own_office.send(*map(str, range(20)))
+    async with queue_of(own_office, value_deserializer="json") as queue:
+        await queue.run(work, until_empty=True)
+    assert seen == [None] * 20

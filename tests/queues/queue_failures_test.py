@@ -84,6 +84,15 @@ def test_a_job_that_kills_its_worker_is_the_only_dead_letter(own_office, kind):
     assert list(own_office.reasons(1)) == ["bad"]
 
 
+@pytest.mark.parametrize("concurrency", [1, 8])
+def test_quick_jobs_outlast_one_among_them_that_kills_its_workers(own_office, concurrency):
+    own_office.send(*["good"] * 100, "bad", *["good"] * 600)
+    own_office.queue(tries=3).close()
+    script = POISONED.replace("time.sleep(0.1)", "None").replace("=16", f"={concurrency}")
+    assert [run_script(own_office, script, "threads").returncode for _ in range(4)] == [1, 1, 1, 0]
+    assert list(own_office.reasons(1)) == ["bad"]
+
+
 @both_runners
 def test_a_suspects_last_try_waits_for_the_running_jobs_without_timing_out(own_office, kind):
     own_office.send("slow", "suspect", "suspect")

@@ -12,7 +12,7 @@ from pabal._client.client_config import PRODUCER, resolve
 from pabal._dead_letters import topics
 from pabal._dead_letters.headers import Header, Origin, failure_headers
 from pabal._requests.client import Client
-from pabal.settings import ClientSettings, table_of
+from pabal.settings import ClientSettings
 
 Content = tuple[bytes | None, bytes | None, Sequence[Header]]  # A key, a value and headers.
 
@@ -28,7 +28,7 @@ class LetterWriter:
         self.topic = topic
         self._servers = servers
         self._group: str = options["group_id"] or ""
-        names = (table_of(ClientSettings).keys() | {"credentials"}) & options.keys()
+        names = (ClientSettings.__annotations__.keys() | {"credentials"}) & options.keys()
         self._options = {name: options[name] for name in names}
         self._is_for_queue = is_for_queue
         self._lock = threading.Lock()

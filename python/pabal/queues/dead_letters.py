@@ -9,6 +9,7 @@ from pabal._core import Sends
 from pabal._dead_letters import topics
 from pabal._dead_letters.headers import Origin
 from pabal._dead_letters.writer import LetterWriter
+from pabal._requests import configs
 from pabal.admin import client_of
 from pabal.internal_topics.clients import Clients
 from pabal.queues.features import check_share_version
@@ -36,8 +37,9 @@ def prepare_topic(clients: Clients, name: str, *, is_in_use: bool) -> None:
 def _check_prefix(clients: Clients, name: str) -> None:
     """Brokers take any name as a setting, but drop the letters for a topic without their prefix."""
     broker = clients.admin.describe_cluster().brokers[0].id
+    client = client_of(clients.admin).patient(clients.timeout)
     try:
-        prefix = clients.admin.describe_configs("broker", broker)[_PREFIX].value or ""
+        prefix = configs.describe(client, "broker", str(broker), [_PREFIX])[_PREFIX].value or ""
     except errors.ClusterAuthorizationFailedError:
         return
     if not name.startswith(prefix):

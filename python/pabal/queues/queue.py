@@ -148,9 +148,8 @@ class Queue(Connected):
             release or reject the job itself. A thread that exceeds ``job_timeout`` keeps running,
             but no longer counts towards ``concurrency``.
         concurrency : int
-            How many jobs run at a time. The queue fetches further jobs ahead only if it finishes
-            hundreds a second. A job's last try runs alone if its previous try may have crashed a
-            worker.
+            How many jobs run at a time. The queue also fetches those that it can finish within
+            10 ms. A job's last try runs alone if its previous try may have crashed a worker.
         until_empty : bool
             Whether to return when the group has finished every job, including those that other
             workers hold and those that wait for their ``retry_delay``.

@@ -39,10 +39,9 @@ class Redeliveries:
 
     def send(self, job: Job, decision: Decision) -> None:
         """Pass a decision on to the brokers, and remember it."""
-        outcome, _, delay_ms = decision
         self._newer[job._identity] = job.delivery_count, decision
-        self._core.decide(job._receipt, CODES[outcome], delay_ms)
-        if outcome == "released":
+        self._core.decide(job._receipt, CODES[decision.outcome], decision.delay_ms)
+        if decision.outcome == "released":
             self._harmless[job._identity] = job.delivery_count
             self._harmless = _bounded(self._harmless)
 

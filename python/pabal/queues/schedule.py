@@ -19,7 +19,7 @@ from pabal.queues.job import Job
 _AHEAD_SECONDS = 0.01  # Of work.
 _STALL_SECONDS = 0.05
 _GROWTH = 4  # Jobs ahead for each that has ended. A few quick ones say little about the next.
-_MOST_AHEAD = 256  # The workers of a partition share 2,000 locks.
+_MOST_AHEAD = 500  # As Kafka's max.poll.records. The workers of a partition share 2,000 locks.
 _SAFE_TRIES = 3  # The first try, one beside other suspects, and a last one alone.
 
 

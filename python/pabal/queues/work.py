@@ -21,7 +21,7 @@ from pabal._running.work import (
 )
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import BRIEF_END, QueueClient
-from pabal.queues.job import Job
+from pabal.queues.job import ACCEPTED, Job
 from pabal.queues.schedule import Schedule
 
 POLL_SECONDS = 1.0
@@ -131,7 +131,7 @@ class JobWork:
             error = sends.take_error()
         if error is None:
             if item._outcome is None:
-                item.accept()
+                self._queue.jobs.decide(item, ACCEPTED)
         elif isinstance(error, NotRunError):
             item.fail(f"its {error}")
         elif isinstance(error, Exception) and ends_run(error):
