@@ -39,6 +39,8 @@ class Client:
     ----------
     versions : dict
         The version that was last used for each broker and API.
+    topic_names : dict
+        The name for each id that the last listing of all topics had. An id never changes its name.
     proven_topics : set of str
         The internal topics that a read-only client knows to exist.
     silent : dict of int to KafkaError, or None
@@ -67,6 +69,7 @@ class Client:
         self._client_id, self._credentials = client_id, credentials
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
+        self.topic_names: dict[str, str] = {}
         self.proven_topics: set[str] = set()
         self.silent: dict[int, KafkaError] | None = None
         self.refusals: Refusals | None = None

@@ -94,6 +94,8 @@ def count_records(
     marks = list(islice(wanted, _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
     for _ in range(_ROUNDS):
         asked = {one: leaders[TopicPartition(*one[:2])] for one in counter.affordable(marks)}
+        if not asked:
+            break
         results = ask(
             client, FETCH, asked, counter.request, fetched_parts, known=asked, split=_in_turns
         )

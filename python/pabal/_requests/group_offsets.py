@@ -155,13 +155,18 @@ def committed_of_each(
     """Return the same for many groups. ``topic_names`` by their ids save a request."""
 
     @cache
-    def by_id() -> Mapping[str, str]:
-        if topic_names is not None:
-            return topic_names
-        return {at: name for name, at in client.topic_ids(internal=True).items()}
+    def listed() -> Mapping[str, str]:
+        by_id = {at: name for name, at in client.topic_ids(internal=True).items()}
+        client.topic_names.clear()
+        client.topic_names.update(by_id)
+        return by_id
 
     def name_of(topic: Message) -> str:
-        return topic.get("name") or by_id().get(topic["topicId"], "")
+        if name := topic.get("name"):
+            return str(name)
+        if topic_names is not None:
+            return topic_names.get(topic["topicId"], "")
+        return client.topic_names.get(topic["topicId"]) or listed().get(topic["topicId"], "")
 
     def parts(response: Message, own: list[str]) -> Iterator[tuple[str, Message | KafkaError]]:
         for group in response.get("groups", [response]):

@@ -156,8 +156,10 @@ def of_group(
     The ``subscribed`` topics count even without an assignment or a commit.
     """
     client = client.within()
-    read = group_offsets.starts if group.type == "share" else group_offsets.committed
-    stored = {TopicPartition(topic, 0): _NO_OFFSET for topic in subscribed} | read(client, group.id)
+    is_queue = group.type == "share"
+    read = group_offsets.starts_of_each if is_queue else group_offsets.committed_of_each
+    stored = {TopicPartition(topic, 0): _NO_OFFSET for topic in subscribed}
+    stored |= read(client, [group.id], {group.id: group.coordinator}).one()
     gone = errors.UnknownTopicOrPartitionError  # Offsets and assignments outlast a topic.
     described = topics.describe_each(client, _topics(group, stored)).all(gone)
     unread = Unread(client, [group], {group.id: stored}, described)
@@ -170,7 +172,7 @@ def of_group(
     now = real_time.since_1970()
     tallies = count_thoroughly(client, unread.spans.brokers, unread.ranges(), now)
     positions = unread.positions(group, tallies, now)
-    if group.type == "share" and with_work:
+    if is_queue and with_work:
         positions = unread.with_work(client, group, positions)
     return tuple(one.queue or _partition(group, one, one.span) for one in positions if one.span)
 
