@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import compress, cycle, repeat
-from operator import ne
+from operator import ne, or_
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +14,7 @@ from pabal import _core
 from pabal._base.arguments import GroupName, TopicName, items
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
+from pabal._client.partitioners import key_partitioner
 from pabal.cluster.topic import Topic
 from pabal.display import (
     COLORS,
@@ -254,23 +255,35 @@ def compare(
         raise ValueError(f"partitioners must name two or more, not {list(partitioners)}")
     tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
     count = count_of(tallied, partitions)
-    placed = {label: place(tallied, count, one) for label, one in partitioners.items()}
+    # Clients that hash alike are worked out once.
+    rules = {
+        label: key_partitioner(one) if isinstance(one, str) else label
+        for label, one in partitioners.items()
+    }
+    unlike = dict(zip(rules.values(), partitioners.values(), strict=True))
+    placed = {rule: place(tallied, count, one) for rule, one in unlike.items()}
     first = next(iter(placed.values()))
-    columns: list[Sequence[int | None]]
+    homes: dict[object, Sequence[int | None]] = {}
     if any(one.may_split for one in placed.values()):
         names, counts, loads = first.by_key()
-        homes = [one.homes() for one in placed.values()]
-        # Like a scattered key, one that a partitioner divides has no partition of its own.
-        columns = [[None if own[at][1:] else own[at][0] for at in homes[0]] for own in homes]
+        identities = first.homes()
+        for rule, one in placed.items():
+            # Like a scattered key, one that a partitioner divides has no partition of its own.
+            found = map(one.homes().__getitem__, identities)
+            homes[rule] = [None if own[1:] else own[0] for own in found]
     else:
         names, counts, loads = first.keys, first.counts, first.loads
-        columns = [one.partitions for one in placed.values()]
-    unlike = [map(ne, columns[0], other) for other in columns[1:]]
-    differs = list(map(any, zip(*unlike, strict=True)))
+        homes = {rule: one.partitions for rule, one in placed.items()}
+    base, *others = homes.values()
+    differs = [False] * len(base)
+    for other in others:
+        differs = list(map(or_, differs, map(ne, base, other)))
+    columns = [homes[rule] for rule in rules.values()]
     rows = compress(zip(*columns, strict=True), differs)
+    spreads = {rule: spread_of(one) for rule, one in placed.items()}
     _, hottest = _core.largest(repeat(0), loads, KEYS_SHOWN).get(0, (0, []))
     return Comparison(
-        {label: spread_of(one) for label, one in placed.items()},
+        {label: spreads[rule] for label, rule in rules.items()},
         dict(zip(compress(names, differs), rows, strict=True)),
         sum(compress(counts, differs)),
         len(names),

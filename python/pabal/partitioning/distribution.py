@@ -14,7 +14,7 @@ from pabal._base.plurals import counted
 from pabal.display import html_table, size_text, text_table
 from pabal.partitioning.capacity import BrokerLoad, Layout
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
-from pabal.partitioning.filling import Filling, amount_text, filling_from, filling_of
+from pabal.partitioning.filling import MOST_KEYS, Filling, amount_text, filling_from
 from pabal.partitioning.flow_drawing import FlowBars
 from pabal.partitioning.flow_words import (
     cluster_findings,
@@ -34,7 +34,7 @@ from pabal.partitioning.skew import HOT, is_hot_key, skew_of
 
 __all__ = ["HOT", "Plan", "Spread", "is_hot_key", "plan_of", "skew_of", "spread_of", "with_plan"]
 
-_HOTTEST_SHOWN = 5
+_HOTTEST_SHOWN = 5  # At most `MOST_KEYS`.
 _BAR_CHARACTERS = 30
 _BARS_ABOVE_FLOW = 8  # The partitions that are drawn if members or brokers follow.
 
@@ -305,12 +305,13 @@ def spread_of(placed: Placed) -> Spread:
     """Return the distribution of keys that have these partitions."""
     places, loads, count = placed.partitions, placed.loads, placed.partition_count
     counts, scattered = placed.totals(placed.counts)
-    largest = _core.largest(places, loads, _HOTTEST_SHOWN)
+    largest = _core.largest(places, loads, MOST_KEYS)
     keys = tuple(largest[index][0] if index in largest else 0 for index in range(count))
-    rows = sorted(row for index, (_, own) in largest.items() if index is not None for row in own)
+    rows = sorted(row for _, own in largest.values() for row in own)
+    ranked = [row for row in rows if places[row] is not None]
     hottest = tuple(
         (placed.keys[row], placed.counts[row], places[row] or 0)
-        for row in heapq.nlargest(_HOTTEST_SHOWN, rows, key=loads.__getitem__)
+        for row in heapq.nlargest(_HOTTEST_SHOWN, ranked, key=loads.__getitem__)
     )
     sums, rest = placed.totals(loads) if placed.unit else (counts, scattered)
     weights = tuple(one + rest / count if rest else one for one in sums) if placed.unit else ()
@@ -324,5 +325,6 @@ def spread_of(placed: Placed) -> Spread:
         weights,
         None if key_count == sum(keys) else key_count,
     )
-    columns = (placed.keys, placed.identities, loads)
-    return with_fillings(found, filling_of(columns, places, sums)._replace(unit=placed.unit))
+    entries = [(placed.keys[row], placed.identities[row], loads[row], places[row]) for row in rows]
+    filling = filling_from(sums, keys, entries)
+    return with_fillings(found, filling._replace(scattered_count=rest, unit=placed.unit))

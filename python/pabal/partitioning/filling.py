@@ -106,7 +106,7 @@ def filling_of(
 
 
 def filling_from(
-    counts: Sequence[int], key_counts: Sequence[int], largest: Sequence[tuple[Any, Any, int, int]]
+    counts: Sequence[int], key_counts: Sequence[int], largest: Sequence[tuple[Any, Any, Any, Any]]
 ) -> Filling:
     """Return the filling if only the largest keys are known: entries with their partitions."""
     *columns, partitions = ([entry[at] for entry in largest] for at in range(4))

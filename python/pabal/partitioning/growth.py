@@ -138,9 +138,11 @@ def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> G
         pairs = zip(old.partitions, new.partitions, strict=True)
     moved = dict(zip(compress(old.keys, leaves), compress(pairs, leaves), strict=True))
     first, second = spread_of(old), spread_of(new)
+    outgoing = old.totals(map(mul, old.loads, leaves))[0]
+    records = old.totals(map(mul, old.counts, leaves))[0] if old.unit else outgoing
     return with_fillings(
-        Growth(first, second, moved, sum(old.totals(map(mul, old.counts, leaves))[0])),
-        _with_moves(first._filling(), old.totals(map(mul, old.loads, leaves))[0], moved, "→ {1}"),
+        Growth(first, second, moved, sum(records)),
+        _with_moves(first._filling(), outgoing, moved, "→ {1}"),
         _with_moves(second._filling(), new.totals(map(mul, new.loads, arrives))[0], moved, "← {0}"),
     )
 
