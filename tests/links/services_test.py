@@ -205,7 +205,7 @@ def test_a_sink_without_its_group_stops(seoul, tokyo, archive):
     assert archive.numbers() == [0, 1, 2]
 
 
-def test_a_sink_without_its_group_warns_of_a_move_before_the_log(seoul, tokyo, archive, caplog):
+def test_a_sink_without_its_group_stops_at_a_move_before_the_log(seoul, tokyo, archive):
     link = tokyo.link(seoul, topics="orders")
     order(seoul, [0])
     link.promote()
@@ -215,9 +215,9 @@ def test_a_sink_without_its_group_warns_of_a_move_before_the_log(seoul, tokyo, a
         admin.delete_records({("orders", 0): 2})
         admin.delete_group("connect-archive")
     order(tokyo, [4])
-    archive.copy(tokyo)
-    assert archive.numbers() == [*range(5)]
-    assert "if the topic has failed over at offset 2 or before" in caplog.text
+    with pytest.raises(ConnectorFailed, match="has failed over since, at offset 2 or before"):
+        archive.copy(tokyo)
+    assert archive.numbers() == [*range(4)]
 
 
 def test_a_running_sink_and_consumer_follow_the_way_back(seoul, tokyo, archive, caplog):

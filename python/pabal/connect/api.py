@@ -111,6 +111,9 @@ class Context:
     _are_others_behind: Callable[[TopicPartition, int], bool] = lambda partition, timestamp: False
     # Those of some offsets of a partition whose keys have later records, as compaction finds them.
     _superseded: Callable[[TopicPartition, Sequence[int]], set[int]] = lambda partition, _: set()
+    # Stops a sink's topic if these headers are those of a change of another table than before.
+    _require_one_table: Callable[[str, Any], None] = lambda topic, headers: None
+    _is_compacted: Callable[[str], bool] = lambda topic: False
     # The topics of a sink that are known to come from a source or a program of pabal.
     _own_topics: Set[str] = frozenset()
     _has_other_tasks: bool = False  # Other tasks of a sink write further partitions.
@@ -314,6 +317,10 @@ class Sink(Connector):
 
     def _has_row_for_key(self) -> bool:
         """Return whether a record replaces the row of its key, which makes their order matter."""
+        return False
+
+    def _has_chosen_key(self) -> bool:
+        """Return whether the user has said what identifies a row, whatever the records' keys."""
         return False
 
 

@@ -46,7 +46,7 @@ def _identity(step: Step) -> _Identity | None:
         return None
     if step.kind == "aggregate":
         columns = (*(field.name for field in step.shape.key), "window_start")
-        return _Identity(columns, step) if step.options["emits_updates"] else None
+        return _Identity(columns, step) if step.options["emits_updates"] else _Identity(())
     if step.kind in ("explode", "join_streams") or step.label.startswith("flat_map("):
         return _Identity(())
     inputs = step.inputs if step.kind == "merge" else step.inputs[:1]

@@ -1,10 +1,11 @@
-"""After a key is altered, each sink's table equals the source's, or a warning says it may not."""
+"""After a key is altered, each sink's table equals the source's, or its topic stops."""
 
 import json
 import random
 import time
 import uuid
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import make_dataclass
 from functools import partial
 
@@ -15,6 +16,7 @@ from connect.change_readers import alterations
 from connect.change_readers.alterations import MODES, topic_of
 from connect.sinks.conftest import make_target  # noqa: F401
 from connect.sinks.targets import SQL
+from pabal.connect import ConnectorFailed
 from pabal.schemas import AvroSerializer
 from support.clients_world import eventually
 from support.seed import SEED
@@ -47,15 +49,18 @@ class Copy:
                 producer.send(topic, value, key=key, headers=headers, timestamp=self._clock)
 
     def run(self, **settings):
-        """Copies what has been sent, and returns the warnings."""
+        """Copies what has been sent, and returns the problems and the warnings."""
         config = self.target.config | settings | {"topics": sorted(self.topics)}
         config |= {"mode": "upsert"} | ({"tasks": 1} if self.target.kind == "duckdb" else {})
         with self.cluster.worker() as worker:
             worker.create("copy", config)
-            worker.wait_until_caught_up(timeout=120)
-            tasks = worker.status("copy").tasks
+            with suppress(ConnectorFailed):
+                worker.wait_until_caught_up(timeout=120)
+            status = worker.status("copy")
             worker.delete("copy")
-        return "".join(task.details.get("warning", "") for task in tasks)
+        assert not status.error
+        warnings = (task.details.get("warning", "") for task in status.tasks)
+        return "".join([*status.problems.values(), *warnings])
 
     def column(self, topic, *names):
         return sorted(tuple(row[name] for name in names) for row in self.target.read(topic))
@@ -222,12 +227,11 @@ def test_keys_that_only_start_like_a_schema_id_or_json_get_no_warning(copy):
 
 
 @kinds("sqlite")
-def test_tables_that_share_a_topic_are_named_but_not_called_unordered(copy):
+def test_tables_that_share_a_topic_need_a_chosen_key(copy):
     keys = [json_key(number, "int32", f"shard{number % 2}") for number in range(60)]
     copy.send("orders", [change(key, number, "new")[0] for number, key in enumerate(keys)])
-    warnings = copy.run()
-    assert "different schemas: shard0 and shard1" in warnings
-    assert "back and forth" not in warnings
+    assert "different schemas: shard0 and shard1" in copy.run()
+    assert copy.run(key=["id"]) == ""
     assert copy.target.ids("orders") == list(range(60))
 
 
@@ -287,7 +291,7 @@ def test_other_columns_are_reported_after_the_topic_has_lost_the_old_keys(copy):
         admin.delete_records(admin.list_offsets("orders"))
     key = {"schema": struct("orders.Key", state="string"), "payload": {"state": "new"}}
     copy.send("orders", change(json.dumps(key), 2, "new"))
-    assert "the keys of orders have different columns: (id) and (state)" in copy.run()
+    assert "have different columns: (id) and (state)" in copy.run()
 
 
 @kinds("sqlite", "delta")
@@ -305,5 +309,3 @@ def test_keys_that_cannot_be_put_in_order_are_reported(copy):
     warnings = copy.run()
     assert "the keys of shards switch back and forth" in warnings
     assert "the keys of renamed have different schemas: new.Key and old.Key" in warnings
-    for topic in history:
-        assert copy.target.ids(topic) == list(range(60))

@@ -150,7 +150,7 @@ class Trial:
                 else:
                     raise
 
-    def by_sink(self, caplog, kind):
+    def by_sink(self, kind):
         """Copy the topic, and copy it again with each remedy that the sink names."""
         name, settings = self.topic.name, {"mode": "upsert"} if kind == "delta" else {}
         # A database appends the rows of `Topic.write`, unless its sink is given the key.
@@ -158,37 +158,37 @@ class Trial:
         if kind != "delta" and is_bare and {"producer", "deletes"}.isdisjoint(self.writers):
             settings["key"] = self.names
         while True:
-            caplog.clear()
             (folder := self.folder / next(NAMES)).mkdir()
             target = targets.make(kind, folder, None)
             try:
                 self.run(target.config | settings, topics=[name])
             except PabalError as error:
+                if "set key=" in str(error) and "key" not in settings:
+                    settings["key"] = self.names
+                    continue
                 if "switch back and forth" not in str(error) or name != self.topic.name:
                     raise
                 self.cluster.create_topic(name := next(NAMES)).write(self.topic.read(latest=True))
                 continue
-            if "set key=" not in caplog.text or "key" in settings:
-                return target.read(name)
-            settings["key"] = self.names
+            return target.read(name)
 
 
 WRITERS = ["dicts", "csv_file", "produce", "csv_source", "json_source", "producer"]
 
 
-def check_readers(trial, caplog, sinks):
+def check_readers(trial, sinks):
     trial.check(trial.topic.read(latest=True).values, "latest")
     trial.check(trial.topic.to_polars(latest=True).to_dicts(), "polars")
     trial.check(trial.topic.to_pandas(latest=True).to_dict("records"), "pandas")
     trial.check(trial.by_program("plain"), "program without a class")
     trial.check(trial.by_program("typed", trial.row_class), "program with a class")
     for sink in sinks:
-        trial.check(trial.by_sink(caplog, sink), sink)
+        trial.check(trial.by_sink(sink), sink)
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=12, first=SEED))
 @pytest.mark.parametrize("kind", KEYS)
-def test_each_reader_has_the_last_row_of_each_key(cluster, worker, tmp_path, caplog, kind, seed):
+def test_each_reader_has_the_last_row_of_each_key(cluster, worker, tmp_path, kind, seed):
     random = Random(f"{kind} {seed}")
     trial = Trial(cluster, worker, tmp_path, KEYS[kind], partitions=random.choice([1, 3, 3]))
     for writer in random.sample(WRITERS, 3):
@@ -198,16 +198,16 @@ def test_each_reader_has_the_last_row_of_each_key(cluster, worker, tmp_path, cap
         trial.fill(writer, random.sample(trial.keys, count))
     if random.random() < 0.5:
         trial.fill("deletes", random.sample(trial.keys, 3))
-    check_readers(trial, caplog, ["sqlite", random.choice(["duckdb", "delta"])])
+    check_readers(trial, ["sqlite", random.choice(["duckdb", "delta"])])
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("first", "second"), [*itertools.product(WRITERS, repeat=2)])
-def test_each_writer_corrects_each_other(cluster, worker, tmp_path, caplog, first, second):
+def test_each_writer_corrects_each_other(cluster, worker, tmp_path, first, second):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
     trial.fill(first, trial.keys)
     trial.fill(second, trial.keys[::2])
-    check_readers(trial, caplog, ["sqlite", "duckdb", "delta"])
+    check_readers(trial, ["sqlite", "duckdb", "delta"])
 
 
 def test_a_sink_needs_no_remedy_for_a_corrected_file(cluster, worker, tmp_path):
@@ -220,11 +220,11 @@ def test_a_sink_needs_no_remedy_for_a_corrected_file(cluster, worker, tmp_path):
 
 
 @pytest.mark.parametrize("writer", ["producer", "deletes"])
-def test_a_sink_that_has_appended_rows_names_their_key(cluster, worker, tmp_path, caplog, writer):
+def test_a_sink_that_has_appended_rows_names_their_key(cluster, worker, tmp_path, writer):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
     trial.fill("dicts", trial.keys * 2)
     trial.fill(writer, trial.keys[:3])
-    trial.check(trial.by_sink(caplog, "sqlite"), "sqlite")
+    trial.check(trial.by_sink("sqlite"), "sqlite")
 
 
 def test_a_stray_key_does_not_make_a_table_go_by_the_times_of_events(cluster, worker, tmp_path):

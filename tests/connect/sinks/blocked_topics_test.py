@@ -13,7 +13,7 @@ import pytest
 from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
 from connect.waiting import wait_for
 from pabal import Cluster
-from pabal.connect import Sink, Worker
+from pabal.connect import ConnectorFailed, Sink, Worker
 from pabal.connect.sinks import mysql, postgres, wait_limit
 from pabal.records import TopicPartition
 
@@ -144,16 +144,17 @@ def test_long_names_are_cut_and_stay_apart(target: SqlTarget) -> None:
 
 
 @pytest.mark.parametrize("kind", ["sqlite", "delta"])
-def test_topics_that_meet_by_accident_are_named(
-    cluster: Cluster, worker: Worker, target: SqlTarget, caplog: pytest.LogCaptureFixture
+def test_topics_that_meet_by_accident_stop(
+    cluster: Cluster, worker: Worker, target: SqlTarget
 ) -> None:
     for topic in ("eu.orders", "us.orders"):
-        send(cluster, topic, '{"id": 1}')
+        cluster.create_topic(topic).write([{"id": 1}], keys=[{"id": 1}])
     path = target.config["path"].replace("{topic}", "{table}")
     settings = {"path": path} if target.kind == "delta" else {"table": "{table}"}
-    worker.create("copy", {**target.config, **settings, "topics_pattern": r".*\.orders"})
-    worker.wait_until_caught_up()
-    assert "topics eu.orders and us.orders both go to table" in caplog.text
+    settings |= {"mode": "upsert", "topics_pattern": r".*\.orders"}
+    worker.create("copy", target.config | settings)
+    with pytest.raises(ConnectorFailed, match=r"topics ..\.orders and ..\.orders both go to table"):
+        worker.wait_until_caught_up()
 
 
 @pytest.mark.parametrize("kind", ["postgres"])

@@ -115,17 +115,13 @@ def test_a_log_and_a_delete_without_a_key_are_refused(target: Target) -> None:
         task.write(record({"id": 1}, op="insert"), record(None, op="delete", before={"id": 1}))
 
 
-@pytest.mark.parametrize("others", ["without a schema", "of another table"])
-def test_keys_are_compared_by_value_as_latest_does(target: Target, cluster, others: str) -> None:
-    def enveloped(number: int, kind: str, name: str = "orders.Key") -> object:
-        schema = {"type": "struct", "name": name, "fields": [{"field": "id", "type": kind}]}
+def test_keys_are_compared_by_value_as_latest_does(target: Target, cluster) -> None:
+    def enveloped(number: int, kind: str) -> object:
+        schema = {"type": "struct", "name": "Key", "fields": [{"field": "id", "type": kind}]}
         return {"schema": schema, "payload": {"id": number}}
 
     spellings = [partial(enveloped, kind=kind) for kind in ("int32", "int64")]
-    if others == "without a schema":
-        spellings += [text.__mod__ for text in ('{"id":%d}', '{"id": %d}', '{"id":%d.0}', "%d")]
-    else:
-        spellings += [partial(spelling, name="others.Key") for spelling in spellings]
+    spellings += [text.__mod__ for text in ('{"id":%d}', '{"id": %d}', '{"id":%d.0}', "%d")]
     generator, topic = random.Random(SEED), cluster.create_topic("orders", partitions=1)
     batches = [[record({"id": 0}, spellings[0](0))]]
     for count in (1, len(spellings), 1, 2):  # How many spellings a batch has.

@@ -28,7 +28,7 @@ VALUES: dict[str, dict[str, object]] = {
         **dict.fromkeys((LONG, "9007199254740993", "1e999", "1e-999", '"01.5"'), REJECTED),
     },
     "decimal(8,2)": {"9.5": Decimal("9.50"), '"00501"': REJECTED, "0.004": REJECTED},
-    "decimal": {f'"{LONG}"': LONG, LONG: LONG, '"NaN"': "NaN"},
+    "decimal": dict.fromkeys((f'"{LONG}"', LONG), Decimal(LONG)),
     "text": {'"00501"': "00501", "9.50": "9.50", '"\\ud83c\\udf75"': "🍵", '"\\ud83c"': REJECTED},
     "variant": {
         '"1"': '"1"',

@@ -51,10 +51,25 @@ def test_the_decimals_of_dicts_may_differ_in_their_scale(target):
     assert [row["price"] for row in target.rows()] == [100, Decimal("0.001")]
 
 
-@pytest.mark.parametrize("kind", ["duckdb", "parquet"])
-def test_decimals_that_become_text_are_a_warning(target, caplog):
-    target.task().write(record({"total": "9.5"}, columns={"total": "decimal"}))
-    assert "column total holds decimals as text" in caplog.text
+@pytest.mark.parametrize("kind", TYPED)
+def test_decimals_without_digits_are_numbers_until_one_is_too_long(target, caplog):
+    totals = ["9.50", "10.00", f"0.{'3' * 40}"]
+    rows = [{"id": id, "total": total} for id, total in enumerate(totals)]
+    records = [record(row, {"id": row["id"]}, columns={"total": "decimal"}) for row in rows]
+    task = target.task()
+    task.write(*records[:2])
+    assert (max(row["total"] for row in target.rows()), caplog.text) == (10, "")
+    task.write(records[2])
+    assert [Decimal(row["total"]) for row in target.rows()] == list(map(Decimal, totals))
+    assert ("holds decimals as text" in caplog.text) == (target.kind != "postgres")
+
+
+@pytest.mark.parametrize("kind", [*SQL, *COLUMNAR])
+def test_a_column_of_integers_takes_fractions(target):
+    prices, task = [10, 10.5, 0.0012345678901234567], target.task()
+    for id, price in enumerate(prices):
+        task.write({"id": id, "price": price})
+    assert [float(row["price"]) for row in target.rows()] == prices
 
 
 @pytest.mark.parametrize("kind", ["duckdb"])
@@ -84,29 +99,11 @@ def test_a_column_that_only_the_key_has_gets_its_type(target, is_upgraded):
     assert target.rows() == [{"n": 2, "day": "2026-01-31" if is_upgraded else date(2026, 1, 31)}]
 
 
-@pytest.mark.parametrize("kind", ["sqlite", "delta"])
-def test_two_tables_in_one_topic_are_a_warning(target, caplog):
-    task = target.task(mode="upsert")
-    for table in ("web", "shop"):
-        assert "replace each other" not in caplog.text
-        task.write(record({"id": 1}, {"id": 1}, op="insert", table=table))
-    assert "the tables shop and web, whose rows replace each other" in caplog.text
-
-
 @pytest.mark.parametrize("kind", ["sqlite"])
 @pytest.mark.parametrize("key", ["id", "code"])
 def test_a_chosen_key_that_an_update_may_change_is_a_warning(target, caplog, key):
     target.task(key=[key]).write(record({"id": 1, "code": "c"}, {"id": 1}, op="update"))
     assert ("leaves the old row" in caplog.text) == (key == "code")
-
-
-@pytest.mark.parametrize("kind", ["sqlite"])
-@pytest.mark.parametrize("settings", [{}, {"key": ["shop", "till"]}, {"key_from": "none"}])
-def test_a_written_key_of_two_fields_is_a_warning_until_a_setting_decides(target, caplog, settings):
-    key = {"shop": "a", "till": 1}
-    sale = record(key, key, **{"pabal.key": dict.fromkeys(key)})
-    target.task(**settings).write(sale, sale)
-    assert caplog.text.count("key=['shop', 'till'] to keep one row") == (not settings)
 
 
 @pytest.mark.parametrize("kind", [*SQL, *COLUMNAR])

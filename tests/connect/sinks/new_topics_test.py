@@ -21,7 +21,7 @@ from connect.sinks.targets import (
     numbered,
 )
 from pabal import Cluster
-from pabal.connect import Worker
+from pabal.connect import ConnectorFailed, Worker
 
 
 def send_rows(cluster: Cluster, numbers: Iterable[int]) -> None:
@@ -87,7 +87,7 @@ def test_the_offsets_of_an_earlier_version_go_on(
 
 
 @pytest.mark.parametrize("kind", ["jsonl"])
-def test_an_offset_that_nobody_can_vouch_for_goes_on_with_a_warning(
+def test_an_offset_that_nobody_can_vouch_for_stops_its_topic(
     cluster: Cluster, worker: Worker, target: FileTarget
 ) -> None:
     target.task().write(*numbered(range(2)))
@@ -95,9 +95,9 @@ def test_an_offset_that_nobody_can_vouch_for_goes_on_with_a_warning(
     hidden.write_text("2\n")  # As earlier versions wrote it.
     send_rows(cluster, range(3))
     worker.create("copy", {**target.config, "topics": ["orders"]})
-    worker.wait_until_caught_up(retries=0)
-    assert target.ids() == [0, 1, 2]
-    assert "neither it nor the cluster" in worker.status("copy").tasks[0].details["warning"]
+    with pytest.raises(ConnectorFailed, match="neither it nor the cluster"):
+        worker.wait_until_caught_up(retries=0)
+    assert target.ids() == [0, 1]
 
 
 @pytest.mark.parametrize("kind", ["iceberg"])
@@ -109,16 +109,3 @@ def test_offsets_go_back_with_an_iceberg_table(target: IcebergTarget) -> None:
         table = catalog.load_table("shop.orders")
         table.manage_snapshots().rollback_to_snapshot(table.snapshots()[0].snapshot_id).commit()
     assert target.task().offset == 2
-
-
-def test_a_sink_that_may_have_missed_tombstones_says_so(cluster: Cluster, worker: Worker) -> None:
-    with cluster.admin() as admin, cluster.producer() as producer:
-        admin.create_topic("orders", config={"cleanup.policy": "compact"})
-        worker.create("out", Collect(), topics=["orders"])
-        for _ in range(2):
-            assert "warning" not in worker.status("out").tasks[0].details
-            worker.stop("out")
-            producer.send("orders", b"1", key=b"1", timestamp=1000).result()
-            worker.resume("out")
-            worker.wait_until_caught_up()
-    assert "keeps tombstones" in worker.status("out").tasks[0].details["warning"]

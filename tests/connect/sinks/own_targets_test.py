@@ -77,67 +77,55 @@ def test_topics_in_any_order_give_equal_copies_despite_cascades(
 
 
 @servers
-def test_a_delete_cascades_to_a_table_that_no_sink_writes(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
-    orders, _ = create_family(target, "on delete cascade")
+def test_a_delete_cascades_to_a_table_that_no_sink_writes(target: SqlTarget) -> None:
+    orders, _ = create_family(target, "")
+    target.execute("drop table items")
     reference = "foreign key (id) references orders (id) on delete cascade"
     target.execute(f"create table notes (id int, {reference})")
     target.execute("insert into notes values (0)")
     orders.write(change({"id": 0}, "delete"))
     assert target.read("notes") == []
-    assert "changes of table orders cascade to items" in caplog.text
 
 
 @servers
-def test_a_delete_cascades_to_a_table_that_a_program_feeds(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_delete_does_not_cascade_to_a_table_that_a_program_feeds(target: SqlTarget) -> None:
     orders, _ = create_family(target, "on delete cascade")
     reference = "foreign key (shop) references orders (id) on delete cascade"
     target.execute(f"create table totals (shop int primary key, n int, {reference})")
     orders.sink.context.topic_ids["totals"] = "id"
     orders.write(change({"id": 1, "code": 1}), change({"id": 1}, "delete"))
-    assert caplog.text == ""  # The table might be a copy that has no rows yet.
     target.task(TopicPartition("totals", 0)).write(group({"shop": 0}, 1))
-    orders.write(change({"id": 0}, "delete"))
-    assert target.read("totals") == []
-    assert "changes of table orders cascade to items" in caplog.text
+    with pytest.raises(Blocked, match="deletes in table orders cascade to items"):
+        orders.write(change({"id": 0}, "delete"))
+    assert len(target.read("totals")) == 1
 
 
 @pytest.mark.parametrize("kind", ["mysql"])
-def test_a_delete_cascades_to_another_database(
-    target: ServerTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_delete_that_cascades_to_another_database_too_is_refused(target: ServerTarget) -> None:
     create_family(target, "on delete cascade")
     notes = f"{target.server.create_database()}.notes"
     reference = f"foreign key (id) references {target.database}.orders (id) on delete cascade"
     target.execute(f"create table {notes} (id int, {reference})")
     target.execute(f"insert into {notes} values (0)")
-    target.task().write(change({"id": 0}, "delete"))
-    assert target.execute(f"select * from {notes}") == []
-    assert f"drop the foreign key of table {notes}" in caplog.text
+    with pytest.raises(Blocked, match=f"drop the foreign key of table {notes}"):
+        target.task().write(change({"id": 0}, "delete"))
     target.execute(f"drop table {notes}")
 
 
 @only_postgres
-def test_a_trigger_of_the_target_is_not_turned_off(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_trigger_of_the_target_is_not_turned_off(target: SqlTarget) -> None:
     orders, _ = create_family(target, "on delete cascade")
     target.execute(
         "create function keep() returns trigger language plpgsql as 'begin return null; end';"
         "create trigger keep before delete on orders for each row execute function keep()"
     )
-    orders.write(change({"id": 0}, "delete"))
+    with pytest.raises(Blocked, match='ALTER TABLE orders ENABLE ALWAYS TRIGGER "keep"'):
+        orders.write(change({"id": 0}, "delete"))
     assert target.ids() == [0]
-    assert 'ALTER TABLE orders ENABLE ALWAYS TRIGGER "keep"' in caplog.text
 
 
 @only_postgres
-def test_a_role_that_cannot_turn_cascades_off_is_told(
-    target: ServerTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_role_that_cannot_turn_cascades_off_is_told(target: ServerTarget) -> None:
     role = f"role_{uuid.uuid4().hex}"
     target.execute(
         f"create role {role}; grant all on schema public to {role};"
@@ -145,9 +133,8 @@ def test_a_role_that_cannot_turn_cascades_off_is_told(
     )
     dsn = f"{target.config['dsn']}?options=-crole%3D{role}"
     orders, _ = create_family(target, "on delete cascade", dsn=dsn)
-    orders.write(change({"id": 0}, "delete"))
-    assert target.ids() == []
-    assert "GRANT SET ON PARAMETER session_replication_role" in caplog.text
+    with pytest.raises(Blocked, match="GRANT SET ON PARAMETER session_replication_role"):
+        orders.write(change({"id": 0}, "delete"))
 
 
 @only_postgres
@@ -241,20 +228,17 @@ def test_groups_with_nulls_equal_a_model(target: SqlTarget, names: list[str]) ->
     assert task.rejected == {}
 
 
-@pytest.mark.parametrize("kind", ["sqlite"])
-@pytest.mark.parametrize(
-    ("row_key", "remedy"), [("[]", "drop it"), ('["id","start"]', "change it to (id, start)")]
-)
-def test_a_primary_key_that_merges_the_rows_of_a_stream_is_reported(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture, row_key: str, remedy: str
-) -> None:
+@every_database
+@pytest.mark.parametrize("headers", [{"row_key": "[]"}, {"row_key": '["id","start"]'}, {}])
+def test_a_primary_key_does_not_merge_different_rows(target: SqlTarget, headers: Row) -> None:
     target.execute("create table orders (id int primary key, start int)")
-    row = record({"id": 1, "start": 0}, {"id": 1}, row_key=row_key)
-    target.task(key=["id"]).write(row)
-    target.task().write(row.replace(headers={"row_key": '["id"]'}))
-    assert caplog.text == ""
-    target.task().write(row)
-    assert f"equal in its primary key (id); {remedy}" in caplog.text
+    rows = [{"id": 1, "start": 0}, {"id": 2, "start": 0}, {"id": 1, "start": 5}]
+    records = [record(row, "a" if headers else row, **headers) for row in rows]
+    with pytest.raises(Blocked, match=r"equal in the key \(id\) of table orders"):
+        target.task().write(*records)
+    assert target.rows() == rows[:2]
+    target.task(key=["id"]).write(records[2])
+    assert target.rows() == [rows[2], rows[1]]
 
 
 @every_database
@@ -300,21 +284,20 @@ def test_a_table_that_is_absent_during_a_migration_keeps_its_offsets(target: Sql
 
 
 @every_database
-def test_lost_rows_that_cannot_be_written_again_are_reported(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_lost_rows_that_cannot_be_written_again_stop_their_topic(target: SqlTarget) -> None:
     target.execute("create table orders (id int primary key)")
     task = target.task()
     for op in ("insert", "delete", "insert"):
         task.write(change({"id": 1}, op))
     task.write(change({"id": 3}), change({"id": 3}, "delete"))
-    assert caplog.text == ""
     target.execute("delete from orders")
-    target.task().write(change({"id": 2}))
-    assert "table orders was emptied, so it lacks the earlier rows" in caplog.text
+    with pytest.raises(Blocked, match="table orders was emptied, so it lacks the earlier rows"):
+        target.task().write(change({"id": 2}))
+    task.sink.set_offsets({task.partition: task.offset})
+    task.write(change({"id": 2}))
+    assert target.ids() == [2]
     events = target.task(ITEMS)
     events.write({"id": 1})
     target.execute("drop table items")
-    events.write({"id": 2})
-    assert "table items was dropped, so it lacks the earlier rows" in caplog.text
-    assert target.ids() == target.ids("items") == [2]
+    with pytest.raises(Blocked, match="table items was dropped, so it lacks the earlier rows"):
+        events.write({"id": 2})

@@ -110,7 +110,8 @@ def test_rows_do_not_replace_each_other_in_a_users_table(target: SqlTarget, key:
     ("kind", "old"), all_pairs(SQL, ["boolean", "int64", "float32", "bytes", "timestamptz", "json"])
 )
 def test_a_column_takes_the_rows_of_any_new_type(target: SqlTarget, old: str) -> None:
-    task, news = target.task(), {f"c{index}": new for index, new in enumerate(VALUES)}
+    news = {f"c{index}": new for index, new in enumerate(VALUES) if new != "bytes"}
+    task = target.task()
     before, olds = dict.fromkeys(news, VALUES[old]), dict.fromkeys(news, old)
     after = {column: VALUES[new] for column, new in news.items()}
     task.write(sent(before, [], **olds))
@@ -168,14 +169,15 @@ def test_a_key_is_widened_and_indexes_stay(
     assert {row["shop"]: row["id"] for row in target.read()} == {1: type(value)(1), 2: value}
 
 
-@pytest.mark.parametrize("kind", ["postgres"])
-def test_bytes_in_a_column_of_text_are_reported(
-    target: SqlTarget, caplog: pytest.LogCaptureFixture
-) -> None:
+@pytest.mark.parametrize("kind", ["postgres", "parquet", "delta"])
+def test_bytes_in_a_column_of_text_are_refused(target: SqlTarget) -> None:
     task = target.task()
     task.write(sent({"id": 1, "photo": "none"}, ["id"]))
-    task.write(sent({"id": 1, "photo": "AP8="}, ["id"], photo="bytes"))
-    assert "column photo of table orders is text" in caplog.text
+    row = sent({"id": 1, "photo": "AP8="}, ["id"], photo="bytes")
+    with pytest.raises(Blocked, match="column photo is text, but the source sends bytes"):
+        task.write(row)
+    target.task(types={"photo": "text"}).write(row)
+    assert "AP8=" in [row["photo"] for row in target.rows()]
 
 
 @every_database

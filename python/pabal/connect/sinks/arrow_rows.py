@@ -12,12 +12,18 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from pabal.connect.api import RecordOrPlace, require
+from pabal.connect.api import ConfigError, RecordOrPlace, require
 from pabal.connect.sinks import arrow_types
 from pabal.connect.sinks.arrow_types import MAX_PRECISION, arrow_type, pa
 from pabal.connect.sinks.nanoseconds import keep_nanoseconds
 from pabal.connect.sinks.targets import METADATA, without_metadata_names
-from pabal.connect.sinks.values import check_column_count, check_column_name, sorts_as_text
+from pabal.connect.sinks.values import (
+    WIDE_DECIMAL,
+    check_column_count,
+    check_column_name,
+    gets_base64,
+    sorts_as_text,
+)
 from pabal.records import TopicPartition
 from pabal.rows import changes, decoding
 from pabal.rows.changes import Change, Row
@@ -79,7 +85,7 @@ class RowReader:
     widens_decimals : bool
         Whether a decimal column can get more digits later. If not, a new one gets the most.
     may_retype : bool
-        Whether a column that exists gets a wider type when a value of a declared type needs one.
+        Whether a column that exists gets a wider type when a value needs one.
 
     Attributes
     ----------
@@ -103,6 +109,7 @@ class RowReader:
         self._widens_decimals = widens_decimals
         self._may_retype = may_retype
         self._declared: dict[str, str] = {}  # By the latest records that declare types.
+        self._of_frames: set[str] = set()  # Earlier releases have stored their bytes as text.
         self._pieces: list[Any] = []
         self._order: list[Any] = []  # For the last pieces, the indexes of their rows in the chunk.
 
@@ -119,7 +126,7 @@ class RowReader:
         return pa.Table.from_batches(pieces) if pieces else None
 
     def warnings(self, rows: Any, *, is_log: bool = True) -> Iterator[str]:
-        """Yield what a reader of these rows might take for the source's values by mistake."""
+        """Yield what a reader might mistake in these rows. Refuse bytes in a column of text."""
         if rows["_unchanged"].null_count < len(rows):
             remedy = (
                 "so queries have to take it from earlier rows"
@@ -131,10 +138,11 @@ class RowReader:
                 f"and is listed in _unchanged, {remedy}"
             )
         for name, kind in zip(rows.schema.names, rows.schema.types, strict=True):
-            if self._declared.get(name) == "bytes" and kind in arrow_types.TEXTS:
-                yield f"column {name} is text, so it gets the source's bytes as base64"
-            elif kind in arrow_types.TEXTS and name not in self._chosen:
-                yield from sorts_as_text(name, self._declared.get(name, ""))
+            if kind in arrow_types.TEXTS and name not in self._chosen:
+                if (declared := self._declared.get(name, "")).startswith("decimal"):
+                    yield sorts_as_text(name)
+                elif declared == "bytes" and name not in self._of_frames:
+                    raise ConfigError(gets_base64(name))
 
     def _add(self, records: Any) -> None:
         self._order = []
@@ -170,6 +178,7 @@ class RowReader:
         declared = declared_types(layout.type_names for layout in layouts if layout.is_complete)
         for layout in layouts:
             if not layout.is_complete:
+                self._of_frames.update(layout.columns)
                 declared = declared_types([declared, _lake_types(layout, layout.type_names)])
                 if not declared.keys() <= {*self._fixed, *self.learned}:
                     raise ValueError("only a row has the order of the new columns")
@@ -227,10 +236,13 @@ class RowReader:
             try:
                 written[name], is_replaced = self._value(name, value, learned)
             except ValueError:
-                if not (self._may_retype and name in change.types) or name in self._chosen:
-                    raise
                 old = arrow_types.field_to_read(self._field(name, learned), "").type.name
-                learned[name] = self._wide_enough(old, change.types[name])
+                is_fraction = old == "int64" and isinstance(value, float)
+                kind = change.types.get(name) or ("float64" if is_fraction else "")
+                is_open = self._may_retype or name not in self._fixed and old == WIDE_DECIMAL
+                if not (is_open and kind) or name in self._chosen:
+                    raise
+                learned[name] = self._wide_enough(old, kind)
                 written[name], is_replaced = self._value(name, value, learned)
             if is_replaced:
                 replaced[name] = value
@@ -273,7 +285,9 @@ class RowReader:
             elif name in self._chosen:
                 learned[name] = self._chosen[name]
             elif name in declared:
-                learned[name] = self._wide_enough(old or declared[name], declared[name])
+                is_unsized = declared[name] == "decimal" and old in (None, WIDE_DECIMAL)
+                kind = WIDE_DECIMAL if is_unsized else declared[name]
+                learned[name] = self._wide_enough(old or kind, kind)
             elif old in (None, "int64"):
                 kind = inferred_type([row[name]])
                 if kind and (old is None or kind == "float64"):

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 
 from pabal._base.real_time import monotonic
+from pabal.connect.api import ConfigError
 from pabal.connect.sinks.database import Database, ForeignKey, Name, Table
 from pabal.connect.sinks.edits import Edit
 from pabal.connect.sinks.offset_table import OffsetTable, Stored
@@ -28,18 +29,16 @@ class Cascades:
         database: Database,
         offsets: OffsetTable,
         topics_of: Callable[[Name], Collection[str]],
-        warn: Callable[[str], None],
     ) -> None:
         self._database = database
         self._offsets = offsets
         self._topics_of = topics_of
-        self._warn = warn
         self._keys: dict[Name, tuple[float, list[ForeignKey]]] = {}  # Each with its expiry.
 
     def are_suspended(
         self, table: Table, edits: Sequence[Edit], pending: Collection[Stored]
     ) -> bool:
-        """Return whether to write edits without foreign keys. Warn if they may do harm.
+        """Return whether to write edits without foreign keys. Refuse deletes that may do harm.
 
         ``pending`` has the offsets that are committed together with the edits.
         """
@@ -57,10 +56,10 @@ class Cascades:
                 return True
             remedy = f"{obstacle}, or {remedy}"
         children = [key.other[-1] for key in cascading if key.is_incoming]
-        if children and (has_deletes or is_copy):
-            self._warn(
-                f"changes of table {table} cascade to {min(children)}, where they may hit newer "
-                f"rows, so that copy may differ; {remedy}"
+        if children and has_deletes:
+            raise ConfigError(
+                f"deletes in table {table} cascade to {min(children)}, where they may hit newer "
+                f"rows; {remedy}"
             )
         return False
 

@@ -15,7 +15,7 @@ from pabal.connect.api import ConfigError, RecordOrPlace
 from pabal.connect.sinks.arrow_rows import by_partition, in_groups, pc, with_schema
 from pabal.connect.sinks.arrow_types import pa
 from pabal.connect.sinks.targets import without_metadata_names
-from pabal.connect.tasks.key_order import warn_of_altered_keys
+from pabal.connect.tasks.key_order import altered_keys
 from pabal.rows.changes import POSITION
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.key_spellings import EqualKeys, spelling_of
@@ -81,16 +81,14 @@ def _row_key(record: dict[str, Any]) -> bytes | None:
     return row_identity(key, record["value"], headers)
 
 
-def plan_merge(
-    changes: Any, scan: Scan, topics: Iterable[str], warn: Callable[[str], None]
-) -> Merge:
+def plan_merge(changes: Any, scan: Scan, topics: Iterable[str]) -> Merge:
     """Return the net effect on a table of changes that `RowReader` has read.
 
     The keys of ``topics`` are compared by value.
     """
     has_unchanged = changes["_unchanged"].null_count < len(changes)
     columns = changes.schema.names if has_unchanged else _IDENTIFYING
-    aliases = _Aliases(changes, topics, warn)
+    aliases = _Aliases(changes, topics)
     stored = _stored(changes.select(columns), scan(None if has_unchanged else columns), aliases)
     versions = pa.concat_tables([stored, changes.select(columns)])
     is_delete = [operation == "delete" for operation in versions["_op"].to_pylist()]
@@ -114,8 +112,7 @@ def plan_merge(
 class _Aliases:
     """Finds the other spellings of the keys of some changes, each within its own topic."""
 
-    def __init__(self, changes: Any, topics: Iterable[str], warn: Callable[[str], None]) -> None:
-        self._warn = warn
+    def __init__(self, changes: Any, topics: Iterable[str]) -> None:
         self.first_of: dict[str, str] = {}  # The first key among the changes with the same value.
         self._keys: dict[str, Any] = {}  # Of the changes, by topic.
         self._spellings: dict[str, str] = {}  # For each topic whose changes have only one.
@@ -147,7 +144,8 @@ class _Aliases:
         if topic not in self._finders:
             self._finders[topic] = EqualKeys(self._keys[topic].to_pylist())
         self.first_of |= (found := self._finders[topic].find(keys.to_pylist()))
-        warn_of_altered_keys(topic, self._finders[topic].history, self._warn)
+        if reason := altered_keys(topic, self._finders[topic].history):
+            raise ConfigError(reason)
         return found
 
 

@@ -13,7 +13,14 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 from pabal.connect.drivers import quoted
 from pabal.connect.sinks.targets import COMMENT
-from pabal.connect.sinks.values import Convert, array_converter, checked, converter, to_decimal
+from pabal.connect.sinks.values import (
+    WIDE_DECIMAL,
+    Convert,
+    array_converter,
+    checked,
+    converter,
+    to_decimal,
+)
 from pabal.rows.type_names import precision_and_scale
 
 Name = tuple[str, ...]  # The name of a table, after that of its schema if there is one.
@@ -46,6 +53,7 @@ class Table:
     key: Sequence[str]
     is_ours: bool = False  # A sink created it, and so may widen its columns.
     generated: Sequence[str] = ()  # Columns that the database computes.
+    required: Sequence[str] = ()  # Columns that take no null.
     loose: Sequence[str] = ()  # Columns in which different texts may be equal, as "a" and "A".
     has_nullable_key: bool = False  # The key is a unique constraint that a sink has made.
     null_key_columns: Sequence[str] = ()  # Statements find only the rows with null in these.
@@ -81,7 +89,7 @@ class Database(ABC):
     INSERT_OPTIONS = ""
     MAX_NAME_BYTES = 255
     MAX_DECIMAL = (38, 38)  # Precision and scale. Larger decimals get SQL_TYPES["decimal"].
-    INTEGER_OR_FRACTION = "decimal(38,18)"
+    INTEGER_OR_FRACTION = WIDE_DECIMAL
     MAX_ARRAY_DEPTH = 64  # Deeper arrays are JSON.
     # Microseconds that a type of time counts, by the end of its name, unless it names a precision.
     TIME_STEPS: ClassVar[Mapping[str, int]] = {}

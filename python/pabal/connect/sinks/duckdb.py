@@ -114,6 +114,7 @@ class _Duckdb(EmbeddedDatabase):
             sql_types={column: sql_type for column, sql_type, *_ in columns},
             key=[column for column, _, _, key, *_ in columns if key == "PRI"] or unique,
             is_ours=is_ours,
+            required=[column for column, _, nullable, *_ in columns if nullable == "NO"],
             loose=texts if "COLLATE" in definition else [],
             has_nullable_key=bool(unique),
         )

@@ -63,6 +63,20 @@ def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, st
                         edit.row = edit.row | {column: value}
 
 
+def clear_missing(table: Table, edits: Sequence[Edit], sent: set[str]) -> None:
+    """Let rows replace whole rows: give them null in the columns that only others have had.
+
+    ``sent`` gets the columns of these edits. All other columns of the table are its user's.
+    """
+    rows = [edit for edit in edits if edit.key and not edit.is_delete]
+    sent.update(*(edit.row for edit in rows))
+    sent.intersection_update(table.types)
+    for edit in rows:
+        if len(edit.row) < len(sent):
+            kept = {name.lower() for name in (*edit.unchanged, *table.required)}
+            edit.row = {name: None for name in sent if name.lower() not in kept} | edit.row
+
+
 def apply(
     database: Database, table: Table, edits: Sequence[Edit], mode: str, incomplete: set[Identity]
 ) -> None:

@@ -8,8 +8,14 @@ from itertools import chain
 
 from pabal.connect.sinks.database import Database, Table
 from pabal.connect.sinks.edits import Edit
-from pabal.connect.sinks.values import check_column_count, check_column_name, converter, fits
-from pabal.rows.type_names import declared_types, inferred_type, widened
+from pabal.connect.sinks.values import (
+    NOT_FINITE,
+    check_column_count,
+    check_column_name,
+    converter,
+    fits,
+)
+from pabal.rows.type_names import declared_types, inferred_type, is_real, widened
 
 # Up to format 7, sinks inferred these types of SQL for the bytes and durations of `Topic.write`.
 _INFERRED = {
@@ -65,7 +71,8 @@ def missing_columns(
     for field in fields:
         if kind := declared.get(field) or inferred_type(_column(edits, field)):
             check_column_name(field, database.MAX_NAME_BYTES)
-            missing[field] = kind
+            is_unsized = kind == "decimal" and field not in types
+            missing[field] = _sized_decimal(database, edits, field) if is_unsized else kind
     return missing
 
 
@@ -77,6 +84,10 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
     for column, old in table.types.items():
         new = old
         if column in declared and old != "bytes":  # Bytes hold text, but text does not hold bytes.
+            if declared[column] == "decimal" and old != "text":
+                # As text, a key would be spelled otherwise than its deletes.
+                is_kept = old == database.INTEGER_OR_FRACTION and column in table.key
+                declared[column] = old if is_kept else _sized_decimal(database, edits, column)
             new = widened(old, database.kind_of(database.sql_type(declared[column])))
             if (old, new) == ("int64", "float64") and database.has_long_integers(table, column):
                 new = "decimal"
@@ -84,6 +95,9 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
             wider = database.INTEGER_OR_FRACTION
             if old == "int64" or wider == "decimal":  # Only this one holds all reals.
                 new = wider if _has_wider_number(edits, column, old, wider) else old
+            # A fixed scale cannot hold all fractions. Reals do, as if the first batch had one.
+            if old == "int64" and wider != "decimal" and _are_reals(_column(edits, column)):
+                new = new if database.has_long_integers(table, column) else "float64"
         if database.sql_type(new) != database.sql_type(old):
             narrow[column] = database.sql_type(new)
         else:
@@ -99,6 +113,17 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
     return narrow
 
 
+def _sized_decimal(database: Database, edits: Sequence[Edit], column: str) -> str:
+    """Return the type for decimals that declare no digits, which some databases store as text."""
+    # If a later value needed text, a source's deletes would not find the earlier ones.
+    is_sought = any(not edit.is_plain and column in (edit.key or edit.row) for edit in edits)
+    convert = converter(wide := database.INTEGER_OR_FRACTION)
+    values = (value for value in _column(edits, column) if value is not None)
+    if is_sought or not all(one not in NOT_FINITE and fits(one, convert) for one in values):
+        return "decimal"
+    return wide
+
+
 def _is_retyped(database: Database, table: Table, column: str, declared: str) -> bool:
     """Return whether a column was made for another type, whose wider one may not suffice."""
     old, sql_type = table.types[column], database.sql_type(declared)
@@ -109,6 +134,11 @@ def _is_retyped(database: Database, table: Table, column: str, declared: str) ->
 
 def _column(edits: Sequence[Edit], name: str) -> Iterable[object]:
     return (edit.row.get(name) for edit in edits)
+
+
+def _are_reals(values: Iterable[object]) -> bool:
+    numbers = [value for value in values if isinstance(value, int | float)]
+    return any(number % 1 for number in numbers) and all(map(is_real, numbers))
 
 
 def _has_wider_number(edits: Sequence[Edit], column: str, old: str, wider: str) -> bool:

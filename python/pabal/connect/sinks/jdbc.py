@@ -111,6 +111,7 @@ def translate(config: KafkaConnectConfig) -> dict[str, object]:
         "key": key or (_KAFKA_KEY if key_from == "offset" else []),
         "key_from": key_from,
         "mode": mode,
+        "partial_updates": True,
         "deletes": deletes and transforms.keeps_deletes,
         "create_tables": flavor.creates_tables,
         "alter_tables": flavor.alters_tables,

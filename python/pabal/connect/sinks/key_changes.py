@@ -15,6 +15,7 @@ from typing import NamedTuple
 from pabal.connect.sinks.database import Table
 from pabal.connect.sinks.offset_table import Stored
 from pabal.connect.sinks.row_changes import Key, Message
+from pabal.connect.tasks.blocked_topics import Blocked
 
 
 class KeyAt(NamedTuple):
@@ -59,7 +60,6 @@ def count_before_change(
     messages: Sequence[Message],
     history_of: Callable[[Message], KeyHistory | None],
     change_key: Callable[[Message, Key, KeyHistory], None],
-    warn: Callable[[str], None],
 ) -> int:
     """Return how many messages one transaction can write; only the first may change a key.
 
@@ -81,9 +81,11 @@ def count_before_change(
             passed = key
         elif history.is_late(key, message):
             if message.has_row:
-                warn(
-                    f"rows of {topic} with the former key {named(key)} came after newer ones of "
-                    "another partition, so the copy may differ; run pabal connect verify --repair"
+                raise Blocked(
+                    [message.partition],
+                    f"its rows with the former key {named(key)} come after newer ones of another "
+                    "partition; name the key's columns in the setting key, and then run pabal "
+                    "connect verify --repair",
                 )
             if not history.has_columns_of(key):
                 # The source has sent its row again, if that still exists.

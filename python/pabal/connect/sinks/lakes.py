@@ -7,11 +7,11 @@ import tempfile
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache, cached_property, partial
+from functools import partial
 from typing import Any, ClassVar, Literal
 
 from pabal.connect.api import ConfigError, Sink, require
-from pabal.connect.sinks.targets import Fenced, SharedTargets, blocking
+from pabal.connect.sinks.targets import Fenced, blocking, refuse_shared_table
 from pabal.connect.sinks.values import check_choices, check_types
 from pabal.records import TopicPartition
 
@@ -57,7 +57,6 @@ class LakeSink(Sink, ABC):
         check_choices(self, "mode")
         # The offset and the digest of the topic's id, as this task has read or written them last.
         self._offsets: dict[TopicPartition, _Stored] = {}
-        self._shared = SharedTargets(self._template())
 
     @abstractmethod
     def name_of(self, topic: str) -> str:
@@ -100,7 +99,6 @@ class LakeSink(Sink, ABC):
         raise NotImplementedError
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        self._shared.check(self.context.topic_ids, self.name_of, self.context.log)
         for name, group in self._by_table(partitions).items():
             with blocking(group, *self._table_errors()):
                 self._offsets.update(self._stored_offsets(self.load(name), group))
@@ -160,8 +158,10 @@ class LakeSink(Sink, ABC):
 
         offsets = {partition: next_offset(run) for partition, run in by_partition(records)}
         if self.mode == "upsert":
+            for topic in {at.topic for at in offsets}:
+                refuse_shared_table(self._template(), self.name_of, topic, self.context.topic_ids)
             for topic, headers in origins(records):
-                self._shared.check_origin(topic, headers, self.context._warn)
+                self.context._require_one_table(topic, headers)
             records = with_row_keys(records, self.context.reject)
         if not len(records):
             return
@@ -193,7 +193,7 @@ class LakeSink(Sink, ABC):
                 if self.mode == "upsert":
                     rows, commit = self._as_merge(name, table, records, rows)
                 for warning in reader.warnings(rows, is_log=self.mode == "append"):
-                    self._warn_once("table %s: %s", name, warning)
+                    self.context._warn(f"table {name}: {warning}")
                 self._commit(table, rows, offsets, commit)
                 return
             except Conflict as conflict:
@@ -211,7 +211,7 @@ class LakeSink(Sink, ABC):
                 "replace them: choose a new table"
             )
         topics = foreign_topics(records) - self.context._own_topics
-        rows, keys = plan_merge(changes, partial(self._scan, table), topics, self.context._warn)
+        rows, keys = plan_merge(changes, partial(self._scan, table), topics)
 
         def commit(table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
             if len(keys):
@@ -251,10 +251,6 @@ class LakeSink(Sink, ABC):
                     raise ConfigError(f"table {name}: {error}; set types for a new table") from None
             file.seek(0)
             self._replace(table, pa.ipc.open_stream(file))
-
-    @cached_property
-    def _warn_once(self) -> Callable[..., None]:
-        return cache(self.context.log.warning)
 
     def _commit(
         self, table: Any, rows: Any, offsets: Mapping[TopicPartition, int], commit: _Commit

@@ -48,7 +48,8 @@ _KEY_BYTES = 3072  # InnoDB's limit.
 _OTHER_KEY_BYTES = 144  # The most of a column that is no text: a UUID.
 _OF_TABLE = "WHERE table_schema = coalesce(%s, database()) AND table_name = %s"
 _COLUMNS = f"""
-SELECT column_name, column_type, column_key = 'PRI', generation_expression <> '', collation_name
+SELECT column_name, column_type, column_key = 'PRI', generation_expression <> '',
+       is_nullable = 'NO', collation_name
 FROM information_schema.columns {_OF_TABLE} ORDER BY ordinal_position
 """
 _COMMENT = f"SELECT table_comment FROM information_schema.tables {_OF_TABLE}"
@@ -161,7 +162,8 @@ class _Mysql(Database):
             sql_types={column: sql_type for column, sql_type, *_ in columns},
             key=key or unique,
             is_ours=self._look_up(_COMMENT, name) == [(COMMENT,)],
-            generated=[column for column, _, _, is_generated, _ in columns if is_generated],
+            generated=[column for column, _, _, is_generated, *_ in columns if is_generated],
+            required=[column for column, *_, is_required, _ in columns if is_required],
             loose=[
                 column
                 for column, sql_type, *_, collation in columns

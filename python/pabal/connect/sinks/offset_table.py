@@ -19,6 +19,7 @@ _VALUES = {
     "key_types": "text",
     "key_timestamp": "int64",
     "least_rows": "int32",
+    "sent_columns": "text",
 }
 
 
@@ -33,6 +34,8 @@ class Stored(NamedTuple):
     key_timestamp: int | None = None
     # 1 if the table is known to have a row, else 0. None before the partition's first row.
     least_rows: int | None = None
+    # A JSON array of the columns that the topic's rows have had. None for a sink that clears none.
+    sent_columns: str | None = None
 
     def with_key(self, key: Mapping[str, str], timestamp: int, *, is_of_source: bool) -> Stored:
         """Return a copy that knows of a further row, whose key has these columns and types.
@@ -71,17 +74,14 @@ class OffsetTable:
             except Exception as error:
                 if database.cause(error) != "table":
                     raise
-                if column == "least_rows":
-                    self._columns.remove(column)
-                    message = "cannot add least_rows integer to %s (%s), so %s may go unnoticed"
-                    log.warning(message, _NAME, error, "a table that is dropped or emptied")
-                    return
-                self._columns = ["next_offset"]
-                added = ", ".join(f"{one} {database.sql_type(_VALUES[one])}" for one in _VALUES)
+                lacking = self._columns[self._columns.index(column) :]
+                has_details = column in ("least_rows", "sent_columns")
+                del self._columns[-len(lacking) if has_details else 1 :]
                 log.warning(
-                    "cannot add columns to %s (%s), so a topic that is created again or a changed "
-                    "key may go unnoticed; its owner should give it these: %s",
-                    *(_NAME, error, added),
+                    "cannot add columns to %s (%s), so a new topic, a changed key, an emptied "
+                    "table or a removed field may go unnoticed; its owner should give it these: %s",
+                    *(_NAME, error),
+                    ", ".join(f"{one} {database.sql_type(_VALUES[one])}" for one in lacking),
                 )
                 return
 
@@ -90,10 +90,9 @@ class OffsetTable:
         """Whether more than the offsets can be stored."""
         return len(self._columns) > 1
 
-    @property
-    def has_least_rows(self) -> bool:
-        """Whether `Stored.least_rows` can be stored."""
-        return "least_rows" in self._columns
+    def has(self, column: str) -> bool:
+        """Return whether a field of `Stored` can be stored."""
+        return column in self._columns
 
     def of_connector(self, connector: str) -> dict[TopicPartition, Stored]:
         """Return all offsets of a connector."""

@@ -6,11 +6,11 @@ import io
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from functools import cache
 from typing import Any, Literal
 
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.files import FileSink
+from pabal.connect.sinks.targets import blocking
 from pabal.connect.sinks.values import check_choices, check_types
 from pabal.records import TopicPartition
 from pabal.rows.type_names import widened
@@ -61,7 +61,6 @@ class ParquetSink(FileSink):
         self._arrow = require("pyarrow", "pyarrow")
         self._parquet = require("pyarrow.parquet", "pyarrow")
         self._learned: dict[str, dict[str, str]] = {}  # The types of each topic's columns.
-        self._warn_once = cache(self.context.log.warning)
         super().open()
 
     def resume(self, partition: TopicPartition, name: str) -> int:
@@ -90,8 +89,9 @@ class ParquetSink(FileSink):
             table = records if self.format == "raw" else reader.read(records)
             self._learned[partition.topic] = reader.learned
             if table is not None:
-                for warning in reader.warnings(table) if self.format == "rows" else ():
-                    self._warn_once("%s: %s", partition.topic, warning)
+                with blocking([partition]):
+                    for warning in reader.warnings(table) if self.format == "rows" else ():
+                        self.context._warn(f"{partition.topic}: {warning}")
                 end = next_offset(records)
                 footer = {_NEXT_OFFSET: str(end), _TYPES: json.dumps(reader.learned)}
                 footer[_TOPIC_ID] = self.context.topic_ids.get(partition.topic, "")

@@ -75,7 +75,7 @@ _DESCRIBE = f"""
 SELECT attname,
        format_type(coalesce(nullif(typbasetype, 0), atttypid), greatest(atttypmod, typtypmod)),
        attnum = ANY (conkey), attgenerated <> '', obj_description(attrelid, 'pg_class'),
-       NOT collisdeterministic OR typoutput::text ~ 'citextout$', contype
+       NOT collisdeterministic OR typoutput::text ~ 'citextout$', contype, attnotnull
 FROM pg_attribute
 JOIN pg_type ON pg_type.oid = atttypid
 LEFT JOIN pg_collation ON pg_collation.oid = attcollation
@@ -157,7 +157,7 @@ class _Postgres(Database):
             raise ConfigError(f"{error}; name the table as schema.table") from None
         if not columns:
             return None
-        names, sql_types, in_key, generated, comments, loose, kinds = zip(*columns, strict=True)
+        names, sql_types, in_key, generated, comments, loose, kinds, required = zip(*columns)
         return Table(
             name,
             types=dict(zip(names, map(self.kind_of, sql_types), strict=True)),
@@ -165,6 +165,7 @@ class _Postgres(Database):
             key=list(compress(names, in_key)),
             is_ours=comments[0] == COMMENT,
             generated=list(compress(names, generated)),
+            required=list(compress(names, required)),
             loose=list(compress(names, loose)),
             has_nullable_key=kinds[0] == "u",
         )

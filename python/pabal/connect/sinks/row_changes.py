@@ -22,6 +22,7 @@ class Message:
     changes: list[Change]
     timestamp: int = 0
     key: Key | None = None  # Only if it may come from a source of pabal, or from a program.
+    key_bytes: bytes | None = None
 
     @property
     def partition(self) -> TopicPartition:
@@ -58,7 +59,7 @@ def messages_of(
         kind = (place[0], last.types, last.layout, names, last.row is None)
         if kind != known or not last.types:
             key, known = _key_of(last, run[-1]), kind
-        yield Message(place, changes, run[0].timestamp or 0, key)
+        yield Message(place, changes, run[0].timestamp or 0, key, run[-1].key)
 
 
 def oldest_partition_first(messages: Iterable[Message]) -> list[Message]:

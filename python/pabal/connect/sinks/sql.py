@@ -6,10 +6,8 @@ import re
 import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass, field, replace
-from decimal import Decimal
-from functools import lru_cache
 from typing import Literal
 
 from pabal.connect.api import ConfigError, Sink
@@ -19,15 +17,22 @@ from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
 from pabal.connect.sinks.nanoseconds import keep_nanoseconds
 from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
+from pabal.connect.sinks.row_keys import WrongKey, appended_rows, key_names, name_key, require_equal_key
 from pabal.connect.sinks.sql_writer import SqlWriter
-from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
+from pabal.connect.sinks.targets import METADATA, refuse_shared_table, table_name
 from pabal.connect.sinks.text_keys import TextKeys
-from pabal.connect.sinks.values import check_choices, check_types, converter, fits, sorts_as_text
-from pabal.connect.tasks.key_order import warn_of_altered_keys
+from pabal.connect.sinks.values import (
+    check_choices,
+    check_types,
+    converter,
+    fits,
+    gets_base64,
+    sorts_as_text,
+)
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
-from pabal.rows.json_values import to_text
-from pabal.rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
+from pabal.rows.json_values import spelled, to_text
+from pabal.rows.key_schemas import KeySchema
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]*")  # Spelled as a database gives it back.
 _OFFSET_COLUMNS = METADATA[:3]
@@ -45,7 +50,7 @@ class SqlSink(Sink, ABC):
         A name that is too long is cut, and ends in a checksum.
     key : sequence of str
         The columns that identify a row. By default the table's primary key, or else the fields of
-        the record's key. Rows without a key are appended.
+        the record's key. Other rows are appended, unless their topic is compacted.
     key_from : {"auto", "key", "value", "offset", "none"}
         Where the sink finds the values of the ``key`` columns. "auto" looks in the record's value,
         then in its key. "offset" uses the record's topic, partition and offset; "none" appends
@@ -53,6 +58,8 @@ class SqlSink(Sink, ABC):
     mode : {"upsert", "insert", "update"}
         "upsert" inserts a row or replaces it. "insert" refuses a key that exists; "update" skips a
         key that does not.
+    partial_updates : bool
+        Whether a field that a record lacks keeps its value. Otherwise "upsert" clears it.
     deletes : bool
         Whether tombstones delete rows. Otherwise they are skipped.
     create_tables, alter_tables : bool
@@ -71,6 +78,7 @@ class SqlSink(Sink, ABC):
     key: Sequence[str] = ()
     key_from: Literal["auto", "key", "value", "offset", "none"] = "auto"
     mode: Literal["upsert", "insert", "update"] = "upsert"
+    partial_updates: bool = False
     deletes: bool = True
     create_tables: bool = True
     alter_tables: bool = True
@@ -101,10 +109,8 @@ class SqlSink(Sink, ABC):
 
     def open(self) -> None:
         self._database = self.connect()
-        self._shared = SharedTargets(self.table)
-        self._log_once = lru_cache(maxsize=1024)(self.context.log.warning)
+        self._finds_key = (self.key_from, self.mode) == ("auto", "upsert") and not self.key
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
-        self._last_keys: dict[str, bytes | None] = {}  # By topic.
         self._text_keys = TextKeys(self._database, may_alter=self.alter_tables)
         self._writer = SqlWriter(
             self._database,
@@ -113,6 +119,9 @@ class SqlSink(Sink, ABC):
             table_of=lambda topic: self._table_of(topic, self._database),
             prepare=self._prepared,
             follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
+            replaces_rows=self.mode == "upsert"
+            and self._has_row_for_key()
+            and not self.partial_updates,
             may_create=self.create_tables,
             may_alter=self.alter_tables and self.create_tables,
         )
@@ -140,7 +149,6 @@ class SqlSink(Sink, ABC):
         return {"problems": problems} if problems else {}
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        self._shared.check(self.context.topic_ids, self._folded_name, self.context.log)
         return self._writer.offsets(partitions)
 
     def knows_topic(self, partition: TopicPartition) -> bool | None:
@@ -150,16 +158,18 @@ class SqlSink(Sink, ABC):
         self._writer.set_offsets(offsets)
 
     def write(self, records: Sequence[Record]) -> None:
-        if self.mode == "upsert" and self.key_from == "auto" and not self.key:
+        if self._finds_key:
             for record in records:
                 if (record.key or b"").startswith(b"{"):
-                    self._shared.check_origin(record.topic, record.headers, self.context._warn)
-        self._last_keys = {record.topic: record.key for record in records}
+                    self.context._require_one_table(record.topic, record.headers)
         messages = messages_of(records, self.context.reject, lower_case=self.lower_case)
         self._writer.write(oldest_partition_first(messages))
 
     def _has_row_for_key(self) -> bool:
         return self.key_from not in ("offset", "none")
+
+    def _has_chosen_key(self) -> bool:
+        return bool(self.key) or self.key_from == "value"
 
     def _table_of(self, topic: str, database: Database) -> Name:
         text = table_name(self.table, topic) if isinstance(self.table, str) else self.table(topic)
@@ -185,44 +195,68 @@ class SqlSink(Sink, ABC):
     def _prepared(
         self, name: Name, table: Table | None, messages: Sequence[Message]
     ) -> tuple[Table | None, list[Edit]]:
-        """Return a table and its edits, after creating or altering it as they require."""
+        """Return a table and the edits of one topic, after creating or altering it for them."""
         if table is None:
             self._check_may_create(name)
         changes = [change for message in messages for change in message.changes]
         keep_nanoseconds(changes, table.types if table else ())
-        edits = [
-            edit
-            for message in messages
-            for change in message.changes
-            for edit in self._edits(change, message.place, table)
-        ]
+        topic = messages[0].place[0]
+        if self._finds_key:
+            self._name_keys(topic, table, messages)
+        edits: list[Edit] = []
+        for message in messages:
+            for change in message.changes:
+                if table or edits or change.row is not None:  # Otherwise nothing can be deleted.
+                    edits += self._edits(change, message.place, table)
+        if edits and edits[-1].key and self._has_row_for_key() and not self.key:
+            refuse_shared_table(self.table, self._folded_name, topic, self.context.topic_ids)
         if table := self._fitted(name, table, edits):
             table = self._with_nullable_key(table, edits)
             read_as_declared(table, edits, self.types)
             if edits and not changes[-1].has_named_key:
-                self._follow_key_schema(table, messages[-1], changes[-1])
-            if table.is_ours and messages[-1].key is not None and not messages[-1].is_of_program:
-                self._warn_of_base64(table, edits)
-            if table.is_ours and edits and any(self._database.MAX_DECIMAL):
-                for column, kind in edits[-1].types.items():
-                    if table.types.get(column) == "text" and column not in self.types:
-                        for warning in sorts_as_text(column, kind):
-                            self.context._warn(f"table {table}: {warning}")
+                last, schema = changes[-1], KeySchema.of(messages[-1].key_bytes or b"")
+                self._text_keys.respell(
+                    table, schema.types or (last.types if last.had_schema else {})
+                )
+            if table.is_ours and edits:
+                is_of_source = messages[-1].key is not None and not messages[-1].is_of_program
+                self._check_texts(table, edits[-1].types, is_of_source)
         return table, edits
 
-    def _follow_key_schema(self, table: Table, message: Message, change: Change) -> None:
-        """Fit the stored keys to a change that has Kafka Connect's schemas, or warn."""
-        schema = KeySchema.of(self._last_keys[topic := message.place[0]] or b"")
-        if declared := schema.types or (change.types if change.had_schema else {}):
-            self._text_keys.respell(table, declared)
-        # Unlike a source of pabal, Debezium leaves the rows of a former key in the table.
-        is_foreign = schema.name and change.row and message.key is None
-        is_followed = self._writer.follows_keys and table.is_ours and table.key
-        if is_foreign and is_followed and not table.has_key(schema.types):
-            history = KeyHistory()
-            for columns in (table.key, schema.types):
-                history.add(dict.fromkeys(columns), NO_SCHEMA)
-            warn_of_altered_keys(topic, history, self.context._warn)
+    def _name_keys(self, topic: str, table: Table | None, messages: Sequence[Message]) -> None:
+        """Let records find their rows by their keys, where no source or program names these.
+
+        The first row decides what identifies the rows of a new table. Later, its primary key does.
+        """
+        names, types = (tuple(table.key), table.types) if table and table.is_ours else (None, {})
+        for message in messages:
+            is_named = message.is_of_program or message.key is not None and message.has_row
+            for change in message.changes:
+                is_skipped = change.row is None and not (self.deletes and (table or names is not None))
+                if is_named or is_skipped or change.key is None or change.row_key is not None:
+                    pass
+                elif table and not table.is_ours:
+                    if self._writer.is_new and self.context._is_compacted(topic):
+                        if not (table.key or change.identifying_columns()):
+                            raise WrongKey(
+                                f"it is compacted, but table {table} has no primary key; add one, "
+                                "or set key, or keep all rows with key_from='none'"
+                            )
+                        name_key(change, key_names(change) or tuple(table.key))
+                    elif change.row is None and table.key[1:] and not change.key_fields():
+                        name_key(change, tuple(table.key))
+                elif names:
+                    is_bare = isinstance(change.key, str) and not (change.key_type or names[1:])
+                    if is_bare and types.get(names[0]) == "bytes":
+                        change.key = spelled(message.key_bytes)
+                    name_key(change, names)
+                elif names is None:
+                    if change.identifying_columns() or self.context._is_compacted(topic):
+                        name_key(change, key_names(change))
+                elif change.is_bare_tombstone or change.row and change.identifying_columns():
+                    raise appended_rows(change)
+                if names is None and change.row is not None:
+                    names, types = tuple(change.identifying_columns()), {**change.types}
 
     def _with_nullable_key(self, table: Table, edits: Sequence[Edit]) -> Table:
         """Return the table, after letting its key take nulls if the edits need that."""
@@ -238,13 +272,13 @@ class SqlSink(Sink, ABC):
         self._database.make_key_nullable(table)
         return replace(table, has_nullable_key=True)
 
-    def _warn_of_base64(self, table: Table, edits: Sequence[Edit]) -> None:
-        for column, kind in edits[-1].types.items() if edits else ():
-            if (kind, table.types.get(column)) == ("bytes", "text") and column not in self.types:
-                self.context._warn(
-                    f"column {column} of table {table} is text, so it gets the source's bytes as "
-                    "base64; give it a binary type, and run pabal connect snapshot"
-                )
+    def _check_texts(self, table: Table, types: Mapping[str, str], is_of_source: bool) -> None:
+        for column, kind in types.items():
+            if table.types.get(column) == "text" and column not in self.types:
+                if kind == "bytes" and is_of_source:
+                    raise ConfigError(f"table {table}: {gets_base64(column)}")
+                if kind.startswith("decimal") and any(self._database.MAX_DECIMAL):
+                    self.context._warn(f"table {table}: {sorts_as_text(column)}")
 
     def _fitted(self, name: Name, table: Table | None, edits: list[Edit]) -> Table | None:
         database = self._database
@@ -288,14 +322,8 @@ class SqlSink(Sink, ABC):
         if change.row is None and not (self.deletes and (change.before or change.key is not None)):
             return
         key = self._key_of(change, place, self._primary_key(change, table))
-        if table and key and change.row_key is not None:
-            self._check_row_key(table, key, change.row_key)
         if self.key and (change.operation == "update" or change.has_named_key):
             self._check_chosen_key(change, place[0])
-        if not key and change.layout.key and change.row_key is None:
-            self._check_written_key(change, place[0])
-        if key and table and table.is_ours and not table.key:
-            self._check_appended_rows(change, table, key, place[0])
         types = change.types
         if table and change.layout.columns and not change.layout.is_complete:
             types = evolution.without_inferred(table, types)
@@ -312,6 +340,8 @@ class SqlSink(Sink, ABC):
             is_exact = self._has_exact_key(change, place[0])
             yield Edit(row, tuple(key), types, change.row is None, is_plain, unchanged, is_exact)
             return
+        if self._finds_key and change.row is None and not change.before:
+            raise appended_rows(change)
         if self.mode == "update" or change.row is None and not change.before:
             raise ValueError("the record has no key to find its row by: name its columns in key")
         if change.before and (change.row is None or self.mode == "upsert"):
@@ -328,35 +358,6 @@ class SqlSink(Sink, ABC):
         # Debezium's tombstones look like plain ones, and transforms give plain ones an operation.
         return is_named or self._of_tables.get(topic, is_exact)
 
-    def _check_row_key(self, table: Table, key: Row, row_key: Sequence[str]) -> None:
-        """Warn if the table's own key may be equal in rows that their program tells apart."""
-        is_chosen = self.key or self.key_from != "auto" or self.mode != "upsert"
-        if is_chosen or (row_key and key.keys() >= set(row_key)):
-            return
-        remedy = f"change it to ({', '.join(row_key)})" if row_key else "drop it"
-        self.context._warn(
-            f"different rows replace each other in table {table} if they are equal in its primary "
-            f"key ({', '.join(key)}); {remedy}, or name its columns in the setting key to accept "
-            "that"
-        )
-
-    def _check_written_key(self, change: Change, topic: str) -> None:
-        """Warn of appended rows whose key has fields, since any other such key identifies a row."""
-        if (self.key_from, self.mode) == ("auto", "upsert") and (fields := change.key_fields()):
-            self._log_once(
-                f"the rows of {topic} are appended, even if their keys are equal; set "
-                f"key={list(fields)} to keep one row for each key, or key_from='none' to keep all"
-            )
-
-    def _check_appended_rows(self, change: Change, table: Table, key: Row, topic: str) -> None:
-        """Warn of a key that identifies a row, in a table that was made for appended rows."""
-        is_plain = change.is_bare_tombstone or not change.is_of_table
-        if is_plain and (self.key_from, self.mode) == ("auto", "upsert") and not self.key:
-            self.context._warn(
-                f"only some keys of {topic} identify their rows, so table {table} may have "
-                f"several rows for one key; set key={list(key)}, and copy the topic to a new table"
-            )
-
     def _check_chosen_key(self, change: Change, topic: str) -> None:
         """Warn if an update may have changed the chosen key, whose old value it does not tell."""
         own = change.key_fields()
@@ -372,6 +373,12 @@ class SqlSink(Sink, ABC):
         """Return the table's key, unless rows that differ at their source could be equal in it."""
         if table is None:
             return ()
+        if self._finds_key and (change.row_key is not None or not change.is_of_table):
+            # Rows that the key might merge are inserted, and `SqlWriter` notices if they collide.
+            own = set(map(str.lower, change.identifying_columns()))
+            theirs = set(map(str.lower, table.key))
+            is_safe = not own > theirs if change.row_key is None else bool(own) and own <= theirs
+            return tuple(table.key) if is_safe else ()
         if not change.is_of_table:
             return tuple(table.key)
         if list(fields := change.key_fields()) == table.key:  # The usual case, and a quick test.
@@ -407,7 +414,7 @@ class SqlSink(Sink, ABC):
             # A delete has only the key, which may spell a value otherwise: 9.5 for 9.50.
             fields = in_value | in_key if change.has_named_key else in_key | in_value
             if change.has_named_key:
-                _require_equal_key(in_key, in_value, change.types)
+                require_equal_key(change)
             has_primary_key = primary_key and all(name in fields for name in primary_key)
             names = self.key or (primary_key if has_primary_key else change.identifying_columns())
         else:
@@ -453,18 +460,3 @@ def _is_null_in_key(change: Change, column: str) -> bool:
         return True
     has_type = change.row is None or column in change.types or column not in change.row
     return change.is_of_table and has_type and column in change.key_fields()
-
-
-def _require_equal_key(key: Row, row: Row, types: Mapping[str, str]) -> None:
-    """Refuse a row of a program that has computed another value for a column of its key."""
-    for name in key.keys() & row.keys():
-        old, new, kind = to_text(key[name]), to_text(row[name]), types.get(name, "")
-        if old == new or kind.startswith(("timestamp", "variant")) or kind.endswith("[]"):
-            continue  # A key spells these in its own way.
-        with suppress(ArithmeticError):
-            if kind.startswith(("decimal", "float")) and Decimal(old) == Decimal(new):
-                continue
-        raise ValueError(
-            f"column {name} is {new} in the row but {old} in its key; give the computed column "
-            "another name, or group by it"
-        )

@@ -11,16 +11,18 @@ from itertools import groupby
 from pabal.connect.api import ConfigError, Context
 from pabal.connect.sinks.cascades import Cascades
 from pabal.connect.sinks.database import Cause, Database, Name, Table
-from pabal.connect.sinks.edits import Edit, Identity, apply
+from pabal.connect.sinks.edits import Edit, Identity, apply, clear_missing
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.key_changes import KeyHistory, count_before_change, named, newest_key
 from pabal.connect.sinks.offset_table import OffsetTable, Stored
 from pabal.connect.sinks.program_keys import ProgramKeys
 from pabal.connect.sinks.row_changes import Key, Message
+from pabal.connect.sinks.row_keys import WrongKey
 from pabal.connect.sinks.targets import Fenced, blocking
 from pabal.connect.sinks.wait_limit import Patience
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
+from pabal.rows.json_values import from_json, to_json
 
 # The offsets of all that write a table, as `OffsetTable.of_table` has them, and the table.
 _Look = tuple[list[tuple[str, str, Stored]], Table | None]
@@ -29,7 +31,7 @@ _Look = tuple[list[tuple[str, str, Stored]], Table | None]
 class _Refused(Exception):
     """A row of the batch is refused."""
 
-    def __init__(self, reason: str, cause: Cause | None = None) -> None:
+    def __init__(self, reason: str, cause: Cause | type[WrongKey] | None = None) -> None:
         super().__init__(reason)
         self.cause = cause
 
@@ -45,6 +47,7 @@ class SqlWriter:
     table_of: Callable[[str], Name]
     prepare: Callable[[Name, Table | None, Sequence[Message]], tuple[Table | None, list[Edit]]]
     follows_keys: bool  # Rows are found, and deleted, by the key of their records.
+    replaces_rows: bool  # A field that a record lacks is cleared.
     may_create: bool
     may_alter: bool
 
@@ -56,13 +59,19 @@ class SqlWriter:
         self._incomplete: dict[str, set[Identity]] = {}  # By table.
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
         self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
+        self._sent: dict[str, set[str]] = {}  # `Stored.sent_columns` by topic.
+        self.is_new = True  # All offsets of the connector have them.
         self._program_keys = ProgramKeys(self.context._superseded, self._rekey)
-        self._cascades = Cascades(self.database, self._table, self._topics_of, self.context._warn)
+        self._cascades = Cascades(self.database, self._table, self._topics_of)
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         """Return the stored offsets, from which this task goes on."""
         stored = self._table.of_connector(self.context.name)
         self._offsets.update({at: stored.get(at) for at in partitions})
+        self.is_new = all(one.sent_columns for one in stored.values())
+        self.is_new &= self._table.has("sent_columns")
+        for at, one in stored.items():
+            self._sent.setdefault(at.topic, set()).update(from_json(one.sent_columns or "[]"))
         return {at: stored[at].next_offset for at in partitions if at in stored}
 
     def knows_topic(self, at: TopicPartition) -> bool | None:
@@ -107,7 +116,7 @@ class SqlWriter:
             last = {message.place[0]: message for message in messages if message.changes}
             history = partial(self._history, dict(map(self._look, last.values())))
             if self.follows_keys:
-                count = count_before_change(messages, history, self._change_key, self.context._warn)
+                count = count_before_change(messages, history, self._change_key)
                 count = self._program_keys.count_before_change(messages[:count], history)
         self._write_or_halve(messages[:count])
         return count
@@ -115,33 +124,30 @@ class SqlWriter:
     # Tables that were dropped or emptied
 
     def _look(self, message: Message) -> tuple[Name, _Look]:
-        """Return a message's table. If that has lost all rows, fill it again or warn."""
+        """Return a message's table. If that has lost all rows, fill it again or stop."""
         with self._explained([message]):
             name = self.table_of(topic := message.place[0])
             # In this order: a table gets its new key before a row with that key is noted.
             offsets = self._table.of_table(text := ".".join(name))
             table = self._described[name] = self.database.describe(name)
-            is_lost = _has_lost_rows(self.database, table, [one for _, _, one in offsets])
+            own = [one for by, fed_by, one in offsets if (by, fed_by) == (self.context.name, topic)]
+            is_lost = _has_lost_rows(self.database, table, own)
         # If the offsets have changed meanwhile, another task may have deleted the rows.
-        if is_lost and self._table.of_table(text) == offsets:
+        # A migration may bring back a table that the sink may not create.
+        if is_lost and (table or self.may_create) and self._table.of_table(text) == offsets:
             what = f"table {text} was {'emptied' if table else 'dropped'}"
-            is_alone = {(by, fed_by) for by, fed_by, _ in offsets} == {(self.context.name, topic)}
+            is_alone = len(own) == len(offsets)
             is_ours = is_alone and self._is_copy(message) and (table is None or table.is_ours)
             # A table that loses its rows while it is filled must not hold up the sink for ever.
             progress = sum(one.next_offset for _, _, one in offsets)
-            if table is None and not self.may_create:  # A migration may bring it back.
-                self.context._warn(
-                    f"table {text} has disappeared; if it comes back without its earlier rows, "
-                    f"reset the sink's offsets for topic {topic}"
+            if not is_ours or progress <= self._refilled.get(name, 0):
+                raise Blocked(
+                    [at for at in self._offsets if at.topic == topic],
+                    f"{what}, so it lacks the earlier rows of {topic}; reset the sink's offsets "
+                    "for that topic to write them again, or set them to go on without these rows",
                 )
-            elif is_ours and progress > self._refilled.get(name, 0):
-                self._refilled[name] = progress
-                self._refill(text, what)
-            else:
-                self.context._warn(
-                    f"{what}, so it lacks the earlier rows of {topic}; to write them again, empty "
-                    "it and reset the sink's offsets for that topic"
-                )
+            self._refilled[name] = progress
+            self._refill(text, what)
         return name, (offsets, table)
 
     def _is_copy(self, message: Message) -> bool:
@@ -155,7 +161,7 @@ class SqlWriter:
         connector = self.context.name
         with self.database.transaction():
             for at, old in sorted(self._table.of_connector(connector).items()):
-                start = Stored(0, old.topic_id, table)
+                start = Stored(0, old.topic_id, table, sent_columns=old.sent_columns)
                 is_due = old.target_table == table and old != start
                 if is_due and not self._table.swap(connector, at, old, start):
                     raise Fenced(at)
@@ -283,14 +289,16 @@ class SqlWriter:
             self._write_or_halve(messages[middle:])
             return
         (message,) = messages
+        if cause is WrongKey:
+            raise Blocked([message.partition], reason)
         if cause == "foreign key":
             self._wait(message, f"a row of another partition: {reason}")
-        elif cause == "duplicate" and message.changes[-1].operation:
+        elif cause == "duplicate":
             self._require_same_key(message)
             # Another row may have given up a unique value, in the same millisecond too.
-            if self.mode != "insert" and self._are_others_behind(message, message.timestamp + 1):
+            is_change = message.changes[-1].operation and self.mode != "insert"
+            if is_change and self._are_others_behind(message, message.timestamp + 1):
                 self._wait(message, f"a row of another partition: {reason}")
-        if cause == "duplicate":
             reason += self._collation_hint(message)
         self.context.reject(message.place, reason)
         self._commit([Message(message.place, [])])
@@ -312,13 +320,15 @@ class SqlWriter:
         table = self.database.describe(self.table_of(message.place[0]))
         if not (self.follows_keys and table and table.key):
             return
-        key = change.key_fields()
-        if change.key is None or set(map(str.lower, key)) - set(map(str.lower, table.key)):
+        key = change.identifying_columns()
+        is_keyless = change.row_key == [] or (change.is_of_table and change.key is None)
+        is_identified = change.is_of_table or self.mode == "upsert"
+        if is_identified and (is_keyless or {*map(str.lower, key)} - {*map(str.lower, table.key)}):
             raise Blocked(
                 [message.partition],
-                f"its records have the key {named(key)}, and two of them are equal in the key "
-                f"{named(table.key)} of table {table}; change the table's primary key, or name "
-                "its columns in the setting key to let such rows replace each other",
+                f"two different rows are equal in the key {named(table.key)} of table {table}; "
+                "change the table's primary key, or name its columns in the setting key to let "
+                "such rows replace each other",
             )
 
     def _commit(self, messages: Sequence[Message]) -> None:
@@ -329,15 +339,20 @@ class SqlWriter:
             with self._explained(run):
                 by_table.setdefault(self.table_of(topic), []).extend(run)
         # Tables are altered first, because not all databases can do that in a transaction.
-        prepared, described, self._described = [], self._described, {}
+        prepared, tables, described, self._described = [], {}, self._described, {}
         for name, run in by_table.items():
             with self._explained(run):
                 table = described.get(name) or self.database.describe(name)
-                prepared.append((run, *self.prepare(name, table, run)))
+                for _, of_topic in groupby(run, lambda message: message.place[0]):
+                    table, edits = self.prepare(name, table, part := list(of_topic))
+                    if table and self.replaces_rows and self.is_new:
+                        clear_missing(table, edits, self._sent.setdefault(part[0].place[0], set()))
+                    prepared.append((part, name, edits))
+                tables[name] = table
         offsets = self._offsets_after(messages)
         writes = []
-        for run, table, edits in prepared:
-            if table and edits:
+        for run, name, edits in prepared:
+            if (table := tables[name]) and edits:
                 with self._explained(run):
                     is_suspended = self._cascades.are_suspended(table, edits, offsets.values())
                 writes.append((run, table, edits, is_suspended))
@@ -372,7 +387,7 @@ class SqlWriter:
             for at, one in {**self._offsets, **pending}.items()
             if one and one.least_rows and one.target_table == str(table)
         }
-        is_single = self._table.has_least_rows and not self.context._has_other_tasks
+        is_single = self._table.has("least_rows") and not self.context._has_other_tasks
         if not (filled and is_single and self.database.is_empty(table)):
             return {}
         emptied = {at: one._replace(least_rows=0) for at, one in filled.items()}
@@ -407,7 +422,9 @@ class SqlWriter:
             at, run = TopicPartition(*place), list(group)
             old, stored = offsets.get(at, self._offsets[at]), self._new(at, run[-1].place[2] + 1)
             if old and (old.topic_id, old.target_table) == (stored.topic_id, stored.target_table):
-                stored = old._replace(next_offset=stored.next_offset)
+                stored = old._replace(
+                    next_offset=stored.next_offset, sent_columns=stored.sent_columns
+                )
             row = next((one for one in run[::-1] if one.key is not None and one.has_row), None)
             if row:
                 key, is_of_source = row.key or {}, not row.is_of_program
@@ -416,8 +433,10 @@ class SqlWriter:
         return offsets
 
     def _new(self, at: TopicPartition, offset: int) -> Stored:
+        sent = to_json(sorted(self._sent.get(at.topic, ()))) if self.is_new else None
         with blocking([at]):
-            return Stored(offset, self._id(at), ".".join(self.table_of(at.topic)))
+            table = ".".join(self.table_of(at.topic))
+            return Stored(offset, self._id(at), table, sent_columns=sent)
 
     def _swap(self, offsets: Mapping[TopicPartition, Stored]) -> None:
         for at in sorted(offsets):  # One order of locks avoids deadlocks.
@@ -437,7 +456,7 @@ class SqlWriter:
         except (ConfigError, _Refused):
             raise
         except ValueError as error:
-            raise _Refused(str(error)) from None
+            raise _Refused(str(error), WrongKey if isinstance(error, WrongKey) else None) from None
         except Exception as error:
             if reason := self.database.refusal(error):
                 raise _Refused(reason, self.database.cause(error)) from None

@@ -104,7 +104,7 @@ class _Sqlite(EmbeddedDatabase):
     def describe(self, name: Name) -> Table | None:
         if len(name) > 1:
             raise ConfigError(f"invalid table name {'.'.join(name)}: SQLite has no schemas")
-        sql = "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?)"
+        sql = 'SELECT name, type, pk, hidden, "notnull" FROM pragma_table_xinfo(?)'
         columns = self.execute(sql, *name).fetchall()
         if not columns:
             return None
@@ -114,11 +114,12 @@ class _Sqlite(EmbeddedDatabase):
         unique = [column for (column,) in self.execute(_UNIQUE, *name)] if is_ours else []
         return Table(
             name,
-            types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
-            sql_types={column: sql_type for column, sql_type, _, _ in columns},
-            key=[column for column, _, in_key, _ in columns if in_key] or unique,
+            types={column: self.kind_of(sql_type) for column, sql_type, *_ in columns},
+            sql_types={column: sql_type for column, sql_type, *_ in columns},
+            key=[column for column, _, in_key, *_ in columns if in_key] or unique,
             is_ours=is_ours,
-            generated=[column for column, _, _, is_hidden in columns if is_hidden],
+            generated=[column for column, *_, is_hidden, _ in columns if is_hidden],
+            required=[column for column, *_, is_required in columns if is_required],
             # No pragma tells the collation of a column.
             loose=[column for column, *_ in columns] if "COLLATE" in definition.upper() else [],
             has_nullable_key=bool(unique),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
@@ -10,7 +9,6 @@ from typing import TypeVar
 from pabal.connect.api import ConfigError
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
-from pabal.rows.changes import KEY_COLUMNS, OPERATION, ROW_KEY, TABLE, Headers
 
 T = TypeVar("T")
 
@@ -41,41 +39,19 @@ def blocking(partitions: Iterable[TopicPartition], *errors: type[Exception]) -> 
         raise Blocked(partitions, str(error)) from error
 
 
-class SharedTargets:
-    """Warns of rows from several topics or tables that meet in one table."""
-
-    def __init__(self, template: object) -> None:
-        self._is_template = "{topic}" in str(template) or "{table}" in str(template)
-        self._topics: dict[str, str] = {}  # The first topic of each table.
-        self._seen: set[str] = set()
-        self._origins: dict[str, bytes] = {}  # The first table that each topic had changes of.
-
-    def check(
-        self, topics: Iterable[str], table_of: Callable[[str], str], log: logging.Logger
-    ) -> None:
-        """Look at the topics that are new."""
-        for topic in sorted(set(topics) - self._seen) if self._is_template else ():
-            self._seen.add(topic)
-            if (other := self._topics.setdefault(table := table_of(topic), topic)) != topic:
-                log.warning(
-                    "topics %s and %s both go to table %s, where rows with equal keys cannot be "
-                    "told apart; use {topic} in the table's name to separate them",
-                    *(other, topic, table),
+def refuse_shared_table(
+    template: object, table_of: Callable[[str], object], topic: str, topics: Iterable[str]
+) -> None:
+    """Raise a `ConfigError` if a template gives the table of a topic to another one too."""
+    if "{topic}" in str(template) or "{table}" in str(template):
+        table = table_of(topic)
+        for other in topics:
+            if other != topic and table_of(other) == table:
+                raise ConfigError(
+                    f"topics {topic} and {other} both go to table {table}, where rows with equal "
+                    "keys would replace each other; use {topic} in its name to separate them, or a "
+                    "name without a placeholder to merge them"
                 )
-
-    def check_origin(self, topic: str, headers: Headers, warn: Callable[[str], None]) -> None:
-        """Look at the headers of a record whose key is taken to identify its row."""
-        named = dict(headers)
-        # A program's table has the headers of whichever input has changed.
-        if not (origin := named.get(TABLE)) or KEY_COLUMNS in named or ROW_KEY in named:
-            return
-        if OPERATION in named and (first := self._origins.setdefault(topic, origin)) != origin:
-            both = b" and ".join(sorted((first, origin))).decode(errors="replace")
-            warn(
-                f"{topic} has changes of the tables {both}, whose rows replace each other if "
-                "their keys are equal; write them to separate topics, or add a column that tells "
-                "them apart to the key"
-            )
 
 
 def table_name(template: str, topic: str) -> str:

@@ -13,7 +13,7 @@ import json
 import re
 import reprlib
 from array import array
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -28,6 +28,7 @@ from pabal.rows.type_names import FLOATS, INT64, INTEGER_DIGITS, is_real, precis
 Convert = Callable[[Any], Any]
 
 MAX_COLUMNS = 1000  # Below the limits of all databases. It also bounds the memory of a batch.
+WIDE_DECIMAL = "decimal(38,18)"  # For decimals that declare no digits.
 NOT_FINITE = ("NaN", "Infinity", "-Infinity")
 _UNFIT = (ValueError, TypeError, ArithmeticError, RecursionError)
 _NUMBER = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?", re.ASCII)
@@ -256,13 +257,20 @@ def converted(
     return result
 
 
-def sorts_as_text(column: str, declared: str) -> Iterator[str]:
-    """Yield a warning if a column of text holds numbers of this type."""
-    if declared.startswith("decimal"):
-        yield (
-            f"column {column} holds decimals as text, so that 9.5 sorts after 10; for a new table, "
-            f'choose their digits as in types={{"{column}": "decimal(38,9)"}}'
-        )
+def sorts_as_text(column: str) -> str:
+    """Return the warning for a column of text that holds decimals."""
+    return (
+        f"column {column} holds decimals as text, so that 9.5 sorts after 10; for a new table, "
+        f'choose their digits as in types={{"{column}": "decimal(38,9)"}}'
+    )
+
+
+def gets_base64(column: str) -> str:
+    """Return the error for a column of text that gets bytes."""
+    return (
+        f"column {column} is text, but the source sends bytes; give it a binary type and run "
+        f'pabal connect snapshot, or accept base64 with types={{"{column}": "text"}}'
+    )
 
 
 def check_column_name(name: str, max_bytes: int = 255) -> None:

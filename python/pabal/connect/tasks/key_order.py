@@ -4,7 +4,7 @@ The bytes of a key choose its partition, and they include its schema or the sche
 ``ALTER TABLE``, Debezium sends the changes of a row to another partition than before, and so does
 a producer with ``1`` after a file source's ``{"id":1}``. Partitions are not read in step, so the
 first record of a new spelling waits until all older records of its topic are written, by whichever
-task. If a writer without schemas turns out to have been overtaken, its topic stops.
+task. A topic stops if a record turns out to have been overtaken, or if its keys cannot be compared.
 
 pabal's own sources and programs need none of this, because they delete the old keys themselves.
 """
@@ -28,6 +28,7 @@ from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.records import Record, TopicPartition
 from pabal.registry_client import RegistryError
+from pabal.rows.changes import OPERATION, ROW_KEY, TABLE, Headers
 from pabal.rows.connect_json import has_schema
 from pabal.rows.decoding import is_from_connect, is_from_source, key_text
 from pabal.rows.json_values import from_json
@@ -37,16 +38,14 @@ from pabal.rows.keys import parsed_key
 from pabal.rows.layout import KEY_COLUMNS
 from pabal.rows.registry_formats import framed
 
-__all__ = ["KeyOrder", "warn_of_altered_keys"]
+__all__ = ["KeyOrder", "altered_keys"]
 
 _Record = Record | ConnectRecord
 _Keys = Callable[[], Mapping[str, Sequence[bytes]]]
 
-_MOST_CHANGES = 10  # Spellings that take turns would otherwise need a commit for each record.
 _MOST_SEARCHED = 1000  # Records of a partition, for one that has a key or a value.
 _LAST_OFFSETS = 8  # Some may be the markers of transactions.
 _SAMPLE_BYTES = 16 << 10
-_REMEDY = "take a snapshot into a new topic, and copy that to a new table"
 _MIXED = (
     "the keys of {} switch back and forth between spellings, so the changes of a row may be in "
     "several partitions, and their order is not known. Let all writers spell keys alike, write "
@@ -61,6 +60,7 @@ class _Topic:
     name: str
     has_schema_ids: bool  # Otherwise a key that starts with a zero byte may be a number.
     is_mixed: bool = False  # Plain JSON or text has two spellings, one of which may be bare.
+    is_shared: bool = False  # The keys of several tables take turns, and need no order.
     history: KeyHistory = field(default_factory=KeyHistory)
     spellings: list[str] = field(default_factory=list)  # In the order in which they were written.
     ends: dict[TopicPartition, int] = field(default_factory=dict)  # After the written records.
@@ -68,7 +68,8 @@ class _Topic:
 
     def add_spelling(self, spelling: str) -> None:
         """Admit the keys of another spelling, instead of those of the last one."""
-        if self.is_mixed and spelling in self.spellings:  # These may take any number of turns.
+        if spelling in self.spellings:
+            self.is_shared = bool(altered_keys(self.name, self.history))
             self.spellings.remove(spelling)
         self.spellings.append(spelling)
         self._current = re.compile(spelling.encode())
@@ -90,8 +91,7 @@ class _Topic:
         """Return whether a record may be written without a look at the other partitions."""
         if self._current and self._current.fullmatch(record.key or b""):
             return True
-        is_given_up = len(self.spellings) > _MOST_CHANGES and not self.is_mixed
-        return is_given_up or self.spelling(record) in (None, *self.spellings[-1:])
+        return self.is_shared or self.spelling(record) in (None, *self.spellings[-1:])
 
     def age(self, record: _Record) -> tuple[int, int, str]:
         """Sort the oldest record first. Wider types and later ids tend to have longer spellings."""
@@ -104,12 +104,14 @@ class KeyOrder:
     """Splits the batches of one task where keys get another spelling."""
 
     def __init__(self, task: Task, decoders: Sequence[Transform]) -> None:
+        self.has_chosen_key = False  # See `Sink._has_chosen_key`.
         self.own_topics: set[str] = set()  # Those that a source or a program of pabal writes.
         self._task = task
         self._clients = task.storage.clients
         self._decoders = decoders
         self._topics: dict[str, _Topic | None] = {}  # None for those that need no care.
         self._searched: set[str] = set()  # The topics that were searched for a value.
+        self._origins: dict[str, bytes] = {}  # The table that each topic has the changes of.
         self._examples: dict[str, bytes] = {}  # A key of each topic that has shown one spelling.
 
     def write(self, batch: Batch, write: Callable[[Sequence[int]], None]) -> dict[int, _Record]:
@@ -162,33 +164,28 @@ class KeyOrder:
         spelling = topic.spelling(first)
         if spelling is None or topic.spelling(min([first, *others], key=topic.age)) != spelling:
             return
-        if topic.is_mixed and len(starts) > 1:
+        self._note(topic, [first])
+        # Without a schema, the numbers of one column may show several spellings, as 0.25 and 0.50.
+        is_typed = framed(first, "key") or KeySchema.of(first.key or b"") != NO_SCHEMA
+        is_change = topic.is_mixed or is_typed or spelling in topic.spellings
+        if is_change and len(starts) > 1 and not altered_keys(topic.name, topic.history):
             positions = unwritten | {at: one.offset or 0 for at, one in firsts.items()}
             for last in self._last_keys(topic, starts, positions):
                 is_newer = (last.timestamp or 0) > (first.timestamp or 0)
                 if is_newer and topic.spelling(last) != spelling:
                     raise Blocked(starts, _MIXED.format(topic.name))
-        is_doubtful = spelling in topic.spellings or len(topic.spellings) == _MOST_CHANGES
-        is_doubtful &= not topic.is_mixed
-        # The keys of several tables take turns too, and have had a warning that names them.
-        if is_doubtful and len(starts) > 1 and not topic.history.doubt(topic.name, "the copy"):
-            self._task.warn(
-                f"the keys of {topic.name} switch back and forth between schemas, so the changes "
-                "of a row may be in several partitions, and may be written out of order. If the "
-                f"table was altered, {_REMEDY}"
-            )
         topic.add_spelling(spelling)
-        self._note(topic, [first])
 
     def _note(self, topic: _Topic, records: Iterable[_Record]) -> None:
-        """Add keys to the history, and warn if they do not fit in."""
+        """Add keys to the history, and stop the topic if they do not fit in."""
         for record in records:
             key = self._decoded(record).key or b""
             if key == record.key and (frame := framed(record, "key")):
                 topic.history.add(None, KeySchema(f"id {frame[0]}"))
             else:
                 topic.history.add(parsed_key(key_text(key)), KeySchema.of(key))
-        warn_of_altered_keys(topic.name, topic.history, self._task.warn)
+        if not self.has_chosen_key and (reason := altered_keys(topic.name, topic.history)):
+            raise Blocked(self._starts(topic.name), reason)
 
     def _topic_of(self, example: _Record) -> _Topic | None:
         """Return the state of a record's topic; None unless its keys may get another spelling."""
@@ -255,6 +252,26 @@ class KeyOrder:
             before = takewhile(lambda one: one.offset < ends[_partition(one)], log)
             yield from filter(topic.spelling, before)
 
+    def require_one_table(self, topic: str, headers: Headers) -> None:
+        """Stop a topic at the first change of a second table, whose keys may equal the first's."""
+        if not (origin := _origin(headers)):
+            return
+        if topic not in self._origins:
+            # The sink may have written another table's rows before this task started.
+            is_named = topic.endswith(origin.decode(errors="replace"))
+            is_skipped = is_named or self._task.definition.options.transforms
+            logs = () if is_skipped else self._logs(self._starts(topic))
+            firsts = (_origin(record.headers) for log in logs for record in islice(log, 1))
+            self._origins[topic] = min({*firsts} - {b"", origin}, default=origin)
+        if self._origins[topic] != origin:
+            both = b" and ".join(sorted((self._origins[topic], origin))).decode(errors="replace")
+            raise Blocked(
+                self._starts(topic),
+                f"{topic} has changes of the tables {both}, whose rows would replace each other if "
+                "their keys are equal; write them to separate topics, or name the columns that "
+                "identify a row in a database sink's setting key",
+            )
+
     def _logs(self, starts: Mapping[TopicPartition, int]) -> Iterator[Iterator[Record]]:
         """Yield the records of one partition after the other."""
         if not starts:
@@ -268,10 +285,19 @@ class KeyOrder:
                     yield islice(log, _MOST_SEARCHED)
 
 
-def warn_of_altered_keys(topic: str, history: KeyHistory, warn: Callable[[str], None]) -> None:
-    """Warn if a topic's keys have changed in such a way that they cannot be compared by value."""
-    if doubt := history.doubt(topic, "the copy"):
-        warn(f"{doubt}: {_REMEDY}")
+def altered_keys(topic: str, history: KeyHistory) -> str:
+    """Return why a topic's keys cannot be compared by value; empty if they can."""
+    return (doubt := history.doubt(topic, "the copy")) and (
+        f"{doubt}: take a snapshot into a new topic, and copy that to a new table, or name the "
+        "columns that identify a row in a database sink's setting key"
+    )
+
+
+def _origin(headers: Headers) -> bytes:
+    named = dict(headers)
+    # A program's table has the headers of whichever input has changed.
+    is_change = OPERATION in named and KEY_COLUMNS not in named and ROW_KEY not in named
+    return (is_change and named.get(TABLE)) or b""
 
 
 def _document(record: _Record) -> object:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from typing import Any
 
 from pabal._base.duration import seconds
@@ -26,6 +27,7 @@ from pabal.connect.tasks.pipeline import decoders_of
 from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, Transform, transformed
 from pabal.consumer import Consumer
+from pabal.errors import TopicAuthorizationFailedError
 from pabal.producer import Producer
 from pabal.records import Record, TopicPartition
 
@@ -75,10 +77,13 @@ class Writer:
             _warn=task.warn,
             _are_others_behind=self._are_others_behind,
             _superseded=self._superseded,
+            _require_one_table=self._order.require_one_table,
+            _is_compacted=cache(self._is_compacted),
             _own_topics=self._order.own_topics,
             _has_other_tasks=len(task.entry.tasks) > 1,
         )
         self.sink: Sink = stack.enter_context(opened)
+        self._order.has_chosen_key = self.sink._has_chosen_key()
 
     def gather(self, timeout: float) -> None:
         """Add the records of one poll to the batch."""
@@ -222,6 +227,16 @@ class Writer:
             < ((end if goals[other] is None else goals[other]) or 0)
             for other, end in ends.items()
         )
+
+    def _is_compacted(self, topic: str) -> bool:
+        try:
+            config = self._task.storage.clients.admin.describe_configs("topic", topic)
+        except TopicAuthorizationFailedError:
+            raise ConfigError(
+                f"cannot tell whether {topic} is compacted, and so has one row for each key; allow "
+                "describe_configs on it, or set key, or key_from='none' to keep all rows"
+            ) from None
+        return "compact" in str(config["cleanup.policy"].value)
 
     def _superseded(self, at: TopicPartition, offsets: Sequence[int]) -> set[int]:
         clients, asked = self._task.storage.clients, set(offsets)

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from pabal._base import real_time
-from pabal._requests import epochs
+from pabal._requests import batches, epochs
 from pabal.admin import client_of
 from pabal.connect.api import Sink
 from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
@@ -14,9 +13,11 @@ from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.task import Task
 from pabal.consumer import Consumer
+from pabal.producer import core_of
 from pabal.records import OffsetAndMetadata, TopicPartition
 
 Offsets = dict[TopicPartition, int]
+_FETCH_BYTES = 4 << 20
 
 
 def _words(committed: OffsetAndMetadata) -> tuple[str, str, str]:
@@ -110,7 +111,7 @@ class Starts:
                 message = "the target stands at offset %d of %s, which now starts at %d"
                 self._task.log.warning(message, offset, name, starts[at])
             elif starts[at] < offset and read < ends[at] and is_new and at not in chosen:
-                self._check_tombstones(at, read, ends[at])
+                self._check_tombstones(at, read)
             starts[at] = max(offset, starts[at])
         self._started.update(partitions)
         return starts
@@ -132,10 +133,11 @@ class Starts:
         if (in_target := self._sink.knows_topic(at)) is not None:
             is_same = in_target
         elif is_same is None and 0 < offset <= end:
-            self._task.warn(
+            raise Blocked(
+                [at],
                 f"the target stands at offset {offset} of {name}, but neither it nor the cluster "
-                "knows whether that was this topic or an older one of its name; if the topic was "
-                "created again, reset the sink's offsets"
+                "knows whether that was this topic or an older one of its name; set the sink's "
+                "offsets, or use a new target",
             )
         if is_same or (is_same is None and offset <= end):
             return False
@@ -168,16 +170,14 @@ class Starts:
         found = epochs.fail_overs(client_of(self._admin), {at: known})[at]
         cuts = [one.offset for one in found if one.epoch >= seen + epochs.LEAP]
         standing = f"the target stands at offset {offset} of {name}"
+        way_out = "set the sink's offsets, or use a new target"
         # Any move before the log start offset, and any high leader epoch, looks like a cut there.
         if committed is None and cuts and cuts[0] <= start:
             del cuts[0]
             if start < offset <= min(cuts, default=offset):
-                self._task.warn(
-                    f"{standing}, but the sink's group has no offset; if the topic has failed over "
-                    f"at offset {start} or before since the sink last ran, reset the sink's offsets"
-                )
+                reason = "without its group, it is unknown whether the topic has failed over since"
+                raise Blocked([at], f"{standing}; {reason}, at offset {start} or before: {way_out}")
         cut = min(cuts, default=None)
-        way_out = "set the sink's offsets, or use a new target"
         if cut is None and committed and not is_own:
             reason = f"{standing}, but its group was set back to {known}, as when a log is cut"
             raise Blocked([at], f"{reason}; {way_out}")
@@ -218,18 +218,31 @@ class Starts:
     def _memory(self) -> str:
         return f"{self._task.name}/topic_ids"
 
-    def _check_tombstones(self, at: TopicPartition, offset: int, end: int) -> None:
-        """Warn if unread records are so old that compaction may have removed their tombstones."""
+    def _check_tombstones(self, at: TopicPartition, offset: int) -> None:
+        """Stop a copy by key if compaction may have removed tombstones that it has not read."""
+        if not self._sink._has_row_for_key():
+            return
         config = self._admin.describe_configs("topic", at.topic)
         if "compact" not in str(config["cleanup.policy"].value):
             return
         names = ("min.compaction.lag.ms", "delete.retention.ms")
         kept_ms = sum(int(config[name].value or 0) for name in names)
-        safe_since = max(int(real_time.since_1970() * 1000) - kept_ms, 0)
-        first_safe = self._admin.list_offsets([at], safe_since)[at]
-        if offset < (end if first_safe is None else first_safe):
-            self._task.warn(
+        with self._task.storage.clients.producer() as producer:
+            safe_since = core_of(producer).now() - kept_ms
+        if self._has_gap_before(at, offset, safe_since):
+            raise Blocked(
+                [at],
                 f"the sink is further behind in {at.topic} than the topic keeps tombstones "
                 "(delete.retention.ms), so the target may keep rows that were deleted; empty it "
-                "and reset the sink's offsets"
+                "and reset the sink's offsets, or set them to go on as it is",
             )
+
+    def _has_gap_before(self, at: TopicPartition, offset: int, timestamp: int) -> bool:
+        while found := batches.fetch(client_of(self._admin), at, offset, _FETCH_BYTES):
+            for batch in found:
+                if batch.max_timestamp >= timestamp:
+                    return False
+                if batch.last_offset + 1 - offset > batch.count:
+                    return True
+                offset = batch.last_offset + 1
+        return False

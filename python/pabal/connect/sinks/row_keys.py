@@ -1,0 +1,74 @@
+"""Reads the key of a plain record as the columns that identify its row in a SQL table."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from decimal import Decimal
+
+from pabal.rows.changes import Change
+from pabal.rows.json_values import to_text
+from pabal.rows.keys import parsed_key
+
+_KEY = ("_key",)  # The column for the keys of a compacted topic that name no fields.
+_CHOOSE = "name the columns that identify a row in the setting key"
+
+
+class WrongKey(ValueError):
+    """A record would leave a table with other rows than its topic has, so its partition stops."""
+
+
+def key_names(change: Change) -> tuple[str, ...]:
+    """Return the names that a record gives the fields of its key, if any."""
+    return tuple(change.key_fields() or change.layout.key)
+
+
+def name_key(change: Change, names: tuple[str, ...]) -> None:
+    """Let a change identify its row by these columns, however its key is spelled."""
+    names, own, key = names or _KEY, key_names(change), change.key
+    if names == _KEY and len(change.key_fields()) < 2:
+        (key,) = change.key_fields().values() or [parsed_key(key)]
+        change.key = {_KEY[0]: to_text(key).replace("\0", r"\x00")}  # PostgreSQL takes no NUL.
+    elif own and own != names and set(map(str.lower, own)) != set(map(str.lower, names)):
+        if change.row is None and isinstance(key, dict) and names != _KEY:
+            return  # A source deletes the rows of its former key.
+        raise WrongKey(
+            f"its keys have different columns: ({', '.join(names)}) and ({', '.join(own)}); copy "
+            f"the current rows to a new topic and a new table, or {_CHOOSE}"
+        )
+    elif not isinstance(key, dict):
+        values = parsed_key(key) if names[1:] else [key]
+        if not isinstance(values, list) or len(values) != len(names):
+            raise WrongKey(f"the key {key} lacks the columns ({', '.join(names)}); {_CHOOSE}")
+        change.key = dict(zip(own or names, values, strict=True))
+    require_equal_key(change)
+    change.row_key = list(change.key)
+
+
+def require_equal_key(change: Change) -> None:
+    """Refuse a row that has another value than its key in a column, as its delete would miss it."""
+    row = change.row or {}
+    for name, value in change.key.items():
+        if row.get(name, value) == value:
+            continue
+        old, new, kind = to_text(value), to_text(row[name]), change.types.get(name, "")
+        is_respelled = kind.startswith(("time", "variant", "bytes")) or kind.endswith("[]")
+        if old == new or is_respelled or not old.isprintable():
+            continue  # A key spells these in its own way.
+        with suppress(ArithmeticError):
+            is_number = kind.startswith(("decimal", "float")) or not isinstance(row[name], str)
+            if is_number and Decimal(old) == Decimal(new):
+                continue
+        reason = f"column {name} is {new} in the row but {old} in its key"
+        if change.has_named_key:
+            raise ValueError(f"{reason}; give the computed column another name, or group by it")
+        raise WrongKey(f"{reason}; {_CHOOSE}")
+
+
+def appended_rows(change: Change) -> WrongKey:
+    """Return the error for a change that would delete or replace rows which have no key."""
+    what = "a tombstone" if change.row is None else "a key that identifies a row"
+    return WrongKey(
+        f"it has {what}, but its rows are appended, with no key to find them by; set "
+        f"key={list(key_names(change)) or '[...]'} and copy the topic to a new table, or keep all "
+        "rows with key_from='none' and deletes=False"
+    )
