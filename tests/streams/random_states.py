@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import enum
 import math
@@ -103,9 +104,11 @@ def kind(random: Random, depth: int) -> Kind:
 def scalar(random: Random) -> Kind:
     annotation, usual, others = random.choice(VALUES)
     other = random.choice(others) if others and random.random() < 0.25 else None
-    return Kind(
-        annotation, lambda: usual(0), lambda _, n: usual(n) if other is None or n != 4 else other
-    )
+
+    def update(_, n):
+        return usual(n) if other is None or n != 4 else copy.copy(other)
+
+    return Kind(annotation, lambda: usual(0), update)
 
 
 def sequence(random: Random, depth: int) -> Kind:

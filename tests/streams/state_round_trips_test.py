@@ -20,6 +20,7 @@ import numpy as np
 import pydantic
 import pytest
 
+from pabal.rows.row_types import row_type
 from pabal.streams import FailedRecordError, Failure, Streams, TestDriver, col, tumbling
 from streams import random_states
 from streams.orders import Order, Run, orders
@@ -63,6 +64,11 @@ def in_python(kind: Kind, rows: list[Order]) -> list[str]:
     return results
 
 
+def is_text(annotation: object) -> bool:
+    rows = row_type(annotation)
+    return rows.format == "plain" and rows.schema[0].type.kind in ("text", "bytes")
+
+
 def outcome_of(random: Random, step: str) -> str:
     rows = [Order(random.choice("ab"), random.randrange(7)) for _ in range(10)]
     rows += [Order("a", LOOK), Order("b", LOOK)]
@@ -92,6 +98,8 @@ def outcome_of(random: Random, step: str) -> str:
     if step == "fold" and results[0] != wanted[0]:
         assert results[0].split()[1].partition("(")[0] != wanted[0].split()[1].partition("(")[0]
         return "converted"  # The annotation decides the type of the initial value.
+    if step == "fold" and is_text(kind.annotation):
+        return "text"  # It is stored as its record alone.
     assert results == wanted, kind.annotation
     return "equal"
 
@@ -229,6 +237,14 @@ def test_one_object_in_two_places_stays_one():
         return append(x["open"], n) and x
 
     processor = state_class(dict, dict, change)
+    assert one_by_one(processor) == by_python(processor)
+
+
+def test_an_address_of_pydantic_comes_back():
+    def change(x, n):
+        return append(x, pydantic.HttpUrl(f"https://example.com/{n}"))
+
+    processor = state_class(list[pydantic.HttpUrl], list, change)
     assert one_by_one(processor) == by_python(processor)
 
 

@@ -22,6 +22,7 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from pabal._base.loaded import loaded
+from pabal.rows.annotated_types import value_type
 from pabal.rows.class_fields import ClassField, class_fields
 from pabal.rows.json_values import ExactNumber
 from pabal.rows.places import Place
@@ -112,6 +113,8 @@ class _Writer:
             data: Any = self._items(value, place)
         elif cls is dict:
             data = self._entries(value, place)
+        elif cls in _SEQUENCES or cls in _MAPPINGS:
+            data = self._container(value, place)
         elif (layout := _layout(cls)) is not None:
             data = self._object(value, layout, place)
             if layout.is_frozen:
@@ -120,6 +123,8 @@ class _Writer:
             return {"$": ["enum", _name_of(cls, place), self._one(value.value, Place(place.path))]}
         elif isinstance(value, loaded("numpy", "generic", ())) and value.dtype.kind in "biufU":
             return value.item()
+        elif _address_type(place) and cls.__module__.startswith(("pydantic", "ipaddress")):
+            return {"$": ["address", str(value)]}
         else:
             data = self._container(value, place)
         if is_met:
@@ -182,7 +187,7 @@ class _Writer:
             part = getattr(value, name)
             fields[name] = part if type(part) in _PLAIN else self.write(part, inner)
         data = ["object", _name_of(type(value), place), fields]
-        if layout.has_others or len(getattr(value, "__dict__", ())) > layout.dict_size:
+        if layout.has_others or not fields.keys() >= getattr(value, "__dict__", fields).keys():
             others = {
                 name: self._one(part, Place(f"{place.path}.{name}".lstrip(".")))
                 for name, part in _attributes(value).items()
@@ -223,6 +228,8 @@ def untagged(data: Any, place: Place, shared: dict[int, object] | None = None) -
             return place.like_default(untagged(items, place, shared))
         case "enum", name, value:
             return _class_named(name, place)(untagged(value, Place(place.path), shared))
+        case "address", text:
+            return value_type(_address_type(place) or str).from_json_data(text)
         case "shared", number, value:
             return shared.setdefault(number, untagged(value, place, shared))
         case "defaultdict", items, name:
@@ -267,7 +274,6 @@ class _Layout(NamedTuple):
     fields: dict[str, ClassField]
     made: dict[str, object]  # The other attributes that its constructor sets, such as a pattern.
     has_others: bool  # Whether its objects may have other attributes outside their `__dict__`.
-    dict_size: int
     is_frozen: bool
 
 
@@ -280,12 +286,9 @@ def _layout(cls: Any) -> _Layout | None:
     if not is_model:  # `model_construct` may make others of other values.
         with contextlib.suppress(Exception):  # It needs arguments.
             made = {name: x for name, x in _attributes(cls()).items() if name not in fields}
-    is_tuple = issubclass(cls, tuple)
-    is_frozen = is_tuple or getattr(getattr(cls, "__dataclass_params__", None), "frozen", False)
-    has_others = is_model or not fields.keys() >= set(slots)
-    return _Layout(
-        fields, made, has_others, 0 if is_tuple else len(fields.keys() - slots), is_frozen
-    )
+    options = getattr(cls, "__dataclass_params__", None)
+    is_frozen = issubclass(cls, tuple) or getattr(options, "frozen", False)
+    return _Layout(fields, made, is_model or not fields.keys() >= set(slots), is_frozen)
 
 
 def _slots(cls: type) -> list[str]:
@@ -331,6 +334,12 @@ def _imported(name: str) -> Any:
 
 def _is_users_class(cls: Any) -> bool:
     return isinstance(cls, enum.EnumMeta) or not (class_fields(cls) is None or is_typeddict(cls))
+
+
+def _address_type(place: Place) -> object:
+    """Return the annotation for one of pydantic's URLs or addresses, if the place has one."""
+    modules = ((getattr(one, "__module__", ""), one) for one in place.annotations)
+    return next((one for module, one in modules if module == "pydantic.networks"), None)
 
 
 def _factory_name(factory: Any, place: Place) -> str | None:

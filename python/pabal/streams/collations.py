@@ -88,7 +88,7 @@ def check_frames(
     types_of = cache(lambda topic: _with_nested(written(topic)))
     for step, text, call in _compared_columns(steps, "text"):
         kind = types_of(text.topic).get(text.name) if _sorts(call) else None
-        if kind and list(ranks := kind.categories or ()) != sorted(map(str, ranks)):
+        if kind and kind.categories is not None:
             raise ValueError(
                 f"{step.label} would compare the ordered categories in column {text.name!r} of "
                 f"{text.topic} by the alphabet, and not by their rank; list them with "

@@ -224,7 +224,8 @@ def fold_call(
     try:
         # It is usual to write 0 for a float and [] for a set; the annotation then decides.
         total = decode(record_of(initial))
-        first = encode(Slot(initial, []) if type(initial) is type(total.value) else total)
+        is_kept = type(initial) is type(total.value) or result.annotation in (Any, object)
+        first = encode(Slot(initial, []) if is_kept else total)
     except FieldError as error:
         raise TypeError(f"{label}: the initial value is invalid: {error}") from None
     runner = KeyedRunner(

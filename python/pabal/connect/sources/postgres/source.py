@@ -144,8 +144,6 @@ class PostgresSource(LogSource):
                 f"wal_level is {level}: run ALTER SYSTEM SET wal_level = logical, "
                 "and restart PostgreSQL"
             )
-        if connection.info.parameter_status("server_encoding") == "SQL_ASCII":
-            self._warn("the encoding is SQL_ASCII, so text that is not UTF-8 will stop the source")
         self._system = self._catalog.value("system_identifier::text from pg_control_system()")
         self._slot = self.slot or _default_name(self.context.name)
         self._claim = f"slot {self._slot} of system {self._system}"
