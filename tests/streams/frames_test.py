@@ -146,6 +146,11 @@ def test_a_new_field_stops_a_program_that_would_lose_it(cluster, build, is_lost,
     assert ("'tip': 1" in str(last)) == is_lost
 
 
+def test_a_text_that_was_cut_within_a_character_stops_no_program(cluster):
+    cluster.create_topic("sales", 1).write([b'{"text":"tea \\ud83d"}', b'{"text":"jam"}'])
+    assert cluster.streams("copy").stream("sales").head()[-1] == {"text": "jam"}
+
+
 def test_nanoseconds_stop_a_program_that_would_cut_them(cluster):
     ticks = pl.DataFrame(
         {"at": pl.Series([1_700_000_000_000_001_001]).cast(pl.Datetime("ns", "UTC"))}

@@ -388,6 +388,8 @@ private:
         const columns::Column& texts = *rows.columns.back();
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             if (has_failed[row] || !texts.is_valid(row) || reader.read(texts.texts[row])) continue;
+            // That is no character, and a class would not keep it either.
+            if (columns::has_half_surrogate(texts.texts[row])) continue;
             return stop(fmt::format(
                 "the record at offset {} of {}-{} has more than the columns that were taken from "
                 "the topic ({}); if a field is new, define and start the program again. "
