@@ -1,8 +1,12 @@
 """What ``Queue.run`` does about sends, and about functions that are quicker than a fetch."""
 
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import pytest
 
 from pabal import errors
+from pabal.queues.schedule import Schedule
 from support.clients_world import PATIENCE, fresh
 
 
@@ -58,3 +62,14 @@ def test_a_distant_broker_does_not_keep_a_quick_function_from_taking_jobs_ahead(
     with cluster.queue(topic, group=topic) as queue, cluster.delay_clients(0.01):
         queue.run(handle, until_empty=True)
     assert max(held_counts) > 1
+
+
+def test_jobs_that_end_during_a_fetch_count_towards_the_pace():
+    schedule, counts = Schedule(SimpleNamespace(rules=SimpleNamespace(tries=5)), 8), []
+    for now in range(1, 4):
+        counts.append(schedule.begin_fetch(now / 10_000))
+        while schedule.can_begin():
+            schedule.end(schedule.begin())
+        jobs = [Mock(delivery_count=1, _is_suspect=False) for _ in range(counts[-1])]
+        schedule.add(jobs[: schedule.safe_count(jobs)], now / 10_000)
+    assert counts == [1, 7, 1 + 4]

@@ -44,17 +44,20 @@ class Schedule:
         self._gives_back = False  # Whether a job that has not begun can go back without harm.
         self._are_first_tries = False  # The jobs of the last fetch.
         self._fetched_at = 0.0
+        self._paced_from: float | None = None  # None while nothing runs because of a fetch.
         self._ended_count = 0  # Since then.
 
-    def wanted_count(self, now: float) -> int:
-        """Return how many jobs to take now."""
+    def begin_fetch(self, now: float) -> int:
+        """Return how many jobs to take now; 0 if there is to be no fetch."""
         if self._last_tries or self._alone in self.running or (free := self._free()) <= 0:
             return 0
-        if self._is_wary or not (self._gives_back and self._are_first_tries):
-            return 1 if self._is_wary else free
-        worked = (now - self._fetched_at) * (len(self.running) + 1)
+        worked = (now - (self._paced_from or self._fetched_at)) * (len(self.running) + 1)
         growth = _AHEAD_SECONDS / max(worked, _AHEAD_SECONDS / _GROWTH)
-        return free + min(int(self._ended_count * growth), _MOST_AHEAD)
+        ahead_count = min(int(self._ended_count * growth), _MOST_AHEAD)
+        self._paced_from, self._ended_count = now if free < self._concurrency else None, 0
+        if self._is_wary:
+            return 1
+        return free + ahead_count if self._gives_back and self._are_first_tries else free
 
     def safe_count(self, jobs: Sequence[Job]) -> int:
         """Return how many of a poll's jobs to keep. Only first tries wait, and beside no others."""
@@ -72,7 +75,7 @@ class Schedule:
         # Only pabal's brokers take an unstarted job back without counting a try.
         is_pabal = bool(jobs) and jobs[0]._was_abandoned is not None
         self._gives_back = is_pabal and (rules.tries or 0) >= _SAFE_TRIES
-        self._fetched_at, self._ended_count = now, 0
+        self._fetched_at = now
 
     def stalled(self, now: float) -> list[Job]:
         """Return the jobs that should wait no longer."""

@@ -78,7 +78,7 @@ class JobWork:
         run, backlog = self._run, self._backlog
         goes_on = self._watch()
         with run.lock:
-            count = self.schedule.wanted_count(monotonic()) if goes_on else 0
+            count = self.schedule.begin_fetch(monotonic()) if goes_on else 0
         if not count:
             run.wait(SLICE_SECONDS)
             return True
