@@ -28,7 +28,9 @@ from pabal.rows.json_values import ExactNumber
 from pabal.rows.places import Place
 from pabal.rows.value_types import FieldError
 
-__all__ = ["tagged", "untagged"]
+__all__ = ["Written", "tagged", "untagged"]
+
+Written = dict[Place, dict[int, tuple[object, object]]]  # By its id, each item and its JSON.
 
 _PLAIN = frozenset({NoneType, bool, int, float, str})
 _TEXT = frozenset({str})
@@ -66,8 +68,10 @@ _BY_NAME: dict[str, Any] = {
 }
 
 
-def tagged(value: object, place: Place) -> Any:
+def tagged(value: object, place: Place, written: Written | None = None) -> Any:
     """Return a copy of a value that `json` can write.
+
+    With the same ``written``, later calls need not look at the immutable items of a list again.
 
     Raises
     ------
@@ -82,9 +86,9 @@ def tagged(value: object, place: Place) -> Any:
     if type(value) in _PLAIN:
         return value
     try:
-        writer = _Writer({})
+        writer = _Writer({}, {} if written is None else written)
         data = writer.write(value, place)
-        return _Writer(writer.repeated).write(value, place) if writer.repeated else data
+        return _Writer(writer.repeated, {}).write(value, place) if writer.repeated else data
     except RecursionError:
         raise FieldError(place.path, "a value that contains itself cannot be stored") from None
 
@@ -92,10 +96,12 @@ def tagged(value: object, place: Place) -> Any:
 class _Writer:
     """Writes one value. ``shared`` numbers the ids of the objects that it has in several places."""
 
-    __slots__ = ("_met", "_shared", "repeated")
+    __slots__ = ("_met", "_mutable_count", "_shared", "_written", "repeated")
 
-    def __init__(self, shared: dict[int, int]) -> None:
+    def __init__(self, shared: dict[int, int], written: Written) -> None:
         self._shared = shared
+        self._written = written
+        self._mutable_count = 0
         self._met: dict[int, object] = {}
         self.repeated: dict[int, int] = {}
 
@@ -130,6 +136,7 @@ class _Writer:
         if is_met:
             self.repeated.setdefault(id(value), len(self.repeated))
         self._met[id(value)] = value
+        self._mutable_count += 1
         if id(value) in self._shared:
             return {"$": ["shared", self._shared[id(value)], data]}
         return data
@@ -140,8 +147,16 @@ class _Writer:
     def _items(self, items: Any, place: Place, *, are_keys: bool = False) -> list[Any]:
         if _PLAIN.issuperset(map(type, items)):
             return list(items)
-        inner, write = place.keys if are_keys else place.items, self.write
-        return [item if type(item) in _PLAIN else write(item, inner) for item in items]
+        inner = place.keys if are_keys else place.items
+        written, data = self._written.setdefault(inner, {}), []
+        for item in items:
+            if (known := written.get(id(item))) is None:
+                count = self._mutable_count
+                known = item, self._one(item, inner)
+                if count == self._mutable_count:
+                    written[id(item)] = known
+            data.append(known[1])
+        return data
 
     def _entries(self, mapping: Any, place: Place) -> Any:
         if not _TEXT.issuperset(map(type, mapping)) or "$" in mapping:

@@ -90,7 +90,7 @@ def process_call(
     place = Place("", [processor])
 
     def encode(slot: Slot) -> bytes:
-        return _text({"state": tagged(slot.value, place), "timers": slot.timers})
+        return _text({"state": tagged(slot.value, place, slot.written), "timers": slot.timers})
 
     def decode(data: bytes) -> Slot:
         if data.startswith(_TAGGED):
@@ -208,7 +208,7 @@ def fold_call(
         record = record_of(slot.value)
         if is_text:
             return record
-        own = _text(tagged(slot.value, place))
+        own = _text(tagged(slot.value, place, slot.written))
         return b"%b\0%b" % (record, b"" if own == record else own)
 
     def decode(data: bytes) -> Slot:

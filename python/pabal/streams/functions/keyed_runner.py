@@ -11,6 +11,7 @@ from typing import Any
 from pabal import _core
 from pabal._base.duration import Duration, seconds
 from pabal.rows.row_types import RowType
+from pabal.rows.tagged_json import Written
 from pabal.rows.value_types import raise_first
 from pabal.streams.functions.calls import Failure, failure
 from pabal.streams.functions.context import Context, RecordColumns
@@ -31,6 +32,7 @@ class Slot:
 
     value: Any  # The user's object.
     timers: list[int]  # Sorted, in microseconds since 1970.
+    written: Written = field(default_factory=dict)
 
 
 @dataclass
