@@ -113,6 +113,20 @@ def test_a_users_table_gets_a_compacted_topic_by_key(cluster, worker, target):
     assert target.rows() == [{"id": 1, "cups": 2}]
 
 
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_the_key_is_turned_into_lower_case_too(cluster, worker, target):
+    orders = cluster.create_topic("orders", compact=True)
+    orders.write([{"ID": 1, "Cups": 1}, {"ID": 1, "Cups": 2}], key="ID")
+    copy(worker, target, orders, lower_case=True)
+    assert target.rows() == [{"id": 1, "cups": 2}]
+
+
+@only_sqlite
+def test_a_tombstone_that_lacks_the_chosen_key_stops_its_topic(target):
+    with pytest.raises(Blocked, match=r"lacks a value for its key \(id, shop\)"):
+        target.task(key=["id", "shop"]).write({"id": 1, "shop": "a"}, record(None, "1/a"))
+
+
 @pytest.mark.parametrize("kind", SQL)
 def test_a_record_clears_only_the_columns_of_its_topic(target):
     columns = "phone text, mine text, state varchar(9) not null default 'new'"

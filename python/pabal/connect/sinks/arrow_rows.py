@@ -286,8 +286,8 @@ class RowReader:
                 learned[name] = self._chosen[name]
             elif name in declared:
                 is_unsized = declared[name] == "decimal" and old in (None, WIDE_DECIMAL)
-                kind = WIDE_DECIMAL if is_unsized else declared[name]
-                learned[name] = self._wide_enough(old or kind, kind)
+                new = WIDE_DECIMAL if is_unsized else declared[name]
+                learned[name] = self._wide_enough(old or new, new)
             elif old in (None, "int64"):
                 kind = inferred_type([row[name]])
                 if kind and (old is None or kind == "float64"):

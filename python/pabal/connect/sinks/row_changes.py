@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, groupby
 
 from pabal.connect.tasks.batches import Place
@@ -54,6 +54,9 @@ def messages_of(
             continue
         if lower_case:
             changes = [change.renamed(str.lower) for change in changes]
+            for change in changes:
+                of_key = {name.lower(): kind for name, kind in change.layout.key.items()}
+                change.layout = replace(change.layout, key=of_key)
         last = changes[-1]
         names = tuple(last.key) if isinstance(last.key, dict) else last.key
         kind = (place[0], last.types, last.layout, names, last.row is None)

@@ -17,7 +17,7 @@ from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
 from pabal.connect.sinks.nanoseconds import keep_nanoseconds
 from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
-from pabal.connect.sinks.row_keys import WrongKey, appended_rows, key_names, name_key, require_equal_key
+from pabal.connect.sinks.row_keys import WrongKey, appended_rows, name_keys, require_equal_key
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, refuse_shared_table, table_name
 from pabal.connect.sinks.text_keys import TextKeys
@@ -31,7 +31,7 @@ from pabal.connect.sinks.values import (
 )
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
-from pabal.rows.json_values import spelled, to_text
+from pabal.rows.json_values import to_text
 from pabal.rows.key_schemas import KeySchema
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]*")  # Spelled as a database gives it back.
@@ -109,7 +109,8 @@ class SqlSink(Sink, ABC):
 
     def open(self) -> None:
         self._database = self.connect()
-        self._finds_key = (self.key_from, self.mode) == ("auto", "upsert") and not self.key
+        is_upsert = self.mode == "upsert"
+        self._finds_key = is_upsert and self.key_from == "auto" and not self.key
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._text_keys = TextKeys(self._database, may_alter=self.alter_tables)
         self._writer = SqlWriter(
@@ -119,9 +120,7 @@ class SqlSink(Sink, ABC):
             table_of=lambda topic: self._table_of(topic, self._database),
             prepare=self._prepared,
             follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
-            replaces_rows=self.mode == "upsert"
-            and self._has_row_for_key()
-            and not self.partial_updates,
+            replaces_rows=is_upsert and self._has_row_for_key() and not self.partial_updates,
             may_create=self.create_tables,
             may_alter=self.alter_tables and self.create_tables,
         )
@@ -202,7 +201,10 @@ class SqlSink(Sink, ABC):
         keep_nanoseconds(changes, table.types if table else ())
         topic = messages[0].place[0]
         if self._finds_key:
-            self._name_keys(topic, table, messages)
+            # The sink of an earlier release goes on with a table that exists as it did.
+            is_open = table is None or self._writer.is_new
+            keyed = messages if self.deletes else [one for one in messages if one.has_row]
+            name_keys(keyed, table, lambda: is_open and self.context._is_compacted(topic))
         edits: list[Edit] = []
         for message in messages:
             for change in message.changes:
@@ -214,49 +216,13 @@ class SqlSink(Sink, ABC):
             table = self._with_nullable_key(table, edits)
             read_as_declared(table, edits, self.types)
             if edits and not changes[-1].has_named_key:
-                last, schema = changes[-1], KeySchema.of(messages[-1].key_bytes or b"")
-                self._text_keys.respell(
-                    table, schema.types or (last.types if last.had_schema else {})
-                )
+                of_value = changes[-1].types if changes[-1].had_schema else {}
+                of_key = KeySchema.of(messages[-1].key_bytes or b"").types
+                self._text_keys.respell(table, of_key or of_value)
             if table.is_ours and edits:
                 is_of_source = messages[-1].key is not None and not messages[-1].is_of_program
                 self._check_texts(table, edits[-1].types, is_of_source)
         return table, edits
-
-    def _name_keys(self, topic: str, table: Table | None, messages: Sequence[Message]) -> None:
-        """Let records find their rows by their keys, where no source or program names these.
-
-        The first row decides what identifies the rows of a new table. Later, its primary key does.
-        """
-        names, types = (tuple(table.key), table.types) if table and table.is_ours else (None, {})
-        for message in messages:
-            is_named = message.is_of_program or message.key is not None and message.has_row
-            for change in message.changes:
-                is_skipped = change.row is None and not (self.deletes and (table or names is not None))
-                if is_named or is_skipped or change.key is None or change.row_key is not None:
-                    pass
-                elif table and not table.is_ours:
-                    if self._writer.is_new and self.context._is_compacted(topic):
-                        if not (table.key or change.identifying_columns()):
-                            raise WrongKey(
-                                f"it is compacted, but table {table} has no primary key; add one, "
-                                "or set key, or keep all rows with key_from='none'"
-                            )
-                        name_key(change, key_names(change) or tuple(table.key))
-                    elif change.row is None and table.key[1:] and not change.key_fields():
-                        name_key(change, tuple(table.key))
-                elif names:
-                    is_bare = isinstance(change.key, str) and not (change.key_type or names[1:])
-                    if is_bare and types.get(names[0]) == "bytes":
-                        change.key = spelled(message.key_bytes)
-                    name_key(change, names)
-                elif names is None:
-                    if change.identifying_columns() or self.context._is_compacted(topic):
-                        name_key(change, key_names(change))
-                elif change.is_bare_tombstone or change.row and change.identifying_columns():
-                    raise appended_rows(change)
-                if names is None and change.row is not None:
-                    names, types = tuple(change.identifying_columns()), {**change.types}
 
     def _with_nullable_key(self, table: Table, edits: Sequence[Edit]) -> Table:
         """Return the table, after letting its key take nulls if the edits need that."""
@@ -426,7 +392,8 @@ class SqlSink(Sink, ABC):
         if None in key.values() and not all(
             value is not None or _is_null_in_key(change, name) for name, value in key.items()
         ):
-            raise ValueError(f"the record lacks a value for its key ({', '.join(names)})")
+            error = WrongKey if change.row is None and isinstance(change.key, str) else ValueError
+            raise error(f"the record lacks a value for its key ({', '.join(names)})")
         return key
 
 
