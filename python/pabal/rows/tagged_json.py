@@ -17,7 +17,7 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import FunctionType, NoneType
-from typing import Any, NamedTuple, is_typeddict
+from typing import Any, NamedTuple, get_args
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -348,7 +348,8 @@ def _imported(name: str) -> Any:
 
 
 def _is_users_class(cls: Any) -> bool:
-    return isinstance(cls, enum.EnumMeta) or not (class_fields(cls) is None or is_typeddict(cls))
+    is_class = isinstance(cls, type) and not get_args(cls)
+    return is_class and (isinstance(cls, enum.EnumMeta) or _layout(cls) is not None)
 
 
 def _address_type(place: Place) -> object:
