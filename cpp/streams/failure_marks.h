@@ -17,7 +17,7 @@ public:
     // The marks of the checks of a join's input.
     FailureMarks(std::span<const KeyCheck> checks, std::size_t side) {
         for (const KeyCheck& check : checks) {
-            if (check.side != side || check.only_warns) continue;
+            if (check.side != side) continue;
             std::string columns;
             for (const NamedExpression& part : check.columns) columns += text(part.expression);
             tags_.add("\1not the key", columns);

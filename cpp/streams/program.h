@@ -17,6 +17,7 @@
 #include "columns/collector.h"
 #include "columns/expression.h"
 #include "columns/formats.h"
+#include "record/partitioner.h"
 #include "streams/drops.h"
 #include "streams/function.h"
 
@@ -61,16 +62,12 @@ struct Source {
     columns::Schema key;
     KeyForm key_form = KeyForm::own;
     bool is_key_guessed = false;  // From the records, when the program started.
-    // A join compares these keys with columns, so a key that is a JSON object stops the task.
-    bool needs_plain_keys = false;
-    // A join compares these keys as bytes, and the topic had none at the start. The task stops at a
-    // key that lacks this beginning, or that a program would spell otherwise as these columns.
-    std::string joined_prefix;
-    columns::Schema joined_columns;
     // If set, the task stops with this reason at a key that is spelled otherwise than the example,
     // or without one, than the first key that the task reads.
     std::string spelling_error;
     std::string example_key;
+    // Without an example, this gets that first key, and returns why the task must stop, if it must.
+    std::function<std::string(std::string_view)> check_first_key;
 
     // Turns a record of another format into a change record. It gets the column "value", and gives
     // the key, the value and the headers as bytes.
@@ -207,7 +204,6 @@ struct KeyCheck {
     std::size_t side = 0;
     Key columns;
     std::string message;
-    bool only_warns = false;
 };
 
 // Keeps the newest row of each key of a stream or table, for joins and for queries.
@@ -248,6 +244,7 @@ struct JoinStreams {
 struct JoinTables {
     JoinKind kind = JoinKind::inner;
     std::string suffix = "_right";
+    bool pairs_nulls = false;  // Otherwise a full join stops at two rows with null in their key.
 };
 
 // Joins each row of a table with the row of a second table whose key equals `key`. The result has
@@ -268,6 +265,7 @@ struct Sink {
     // The columns that identify a row, if the record's key does not. Empty if no columns do.
     std::optional<std::vector<std::string>> row_key;
     std::string detailed_types;  // The header "pabal.types"; empty if "columns" says it all.
+    record::KeyPartitioner partitioner = record::KeyPartitioner::murmur2;
 };
 
 // Only the planner adds the next six.

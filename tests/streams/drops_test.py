@@ -224,7 +224,7 @@ def test_a_start_waits_for_the_brokers(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("everywhere", [True, False])
-def test_deletions_that_compaction_has_removed(everywhere, caplog):
+def test_deletions_that_compaction_has_removed(everywhere):
     program = Streams("shop")
     program.table("users", str, everywhere=everywhere)
     config = {"cleanup.policy": "compact", "delete.retention.ms": 1, "segment.ms": 1}
@@ -241,5 +241,4 @@ def test_deletions_that_compaction_has_removed(everywhere, caplog):
         eventually(is_cleaned)
         with program.start(cluster) as running:
             running.wait_until_caught_up()
-            assert ("ann" in running.table("users")) == ("may keep deleted rows" in caplog.text)
-            assert ("ann" in running.table("users")) != everywhere
+            assert "ann" not in running.table("users")

@@ -1,4 +1,4 @@
-"""An edited program gives the edited query's result, or says what its result covers."""
+"""An edited program gives the edited query's result, or refuses to start."""
 
 import json
 import signal
@@ -11,9 +11,9 @@ from uuid import uuid4
 import pytest
 
 import pabal
-from pabal.streams import StreamsError, col
+from pabal.streams import IncompatibleProgramError, StreamsError, col, tumbling
 from pabal.streams.functions.code_text import code_text
-from pabal.streams.live import recomputing
+from pabal.streams.live import edits, recomputing
 from streams.live import BROKERS, PATIENCE
 
 
@@ -166,11 +166,12 @@ def test_instances_that_start_together_compute_once(report, tmp_path):
             assert report.sums() == {"a": 10}
 
 
-def test_it_waits_for_a_start_without_other_instances(report, tmp_path, caplog):
+def test_an_edit_is_refused_beside_other_instances(report, tmp_path):
     with report.version().start(state_dir=tmp_path) as old:
         old.wait_until_caught_up(PATIENCE)
-        report.version(paid).start().stop()
-        assert "not computed again while 1 other instance is running" in caplog.text
+        with pytest.raises(IncompatibleProgramError, match="beside 1 other instance"):
+            report.version(paid).start()
+        report.version(paid).start(keep_results=True).stop()
     report.version(paid).run(until="end")
     assert report.sums() == {"a": 10}
 
@@ -192,19 +193,32 @@ def test_a_killed_instance_does_not_put_it_off(report, tmp_path):
 
 
 @pytest.mark.parametrize("writer", ["program", "user"])
-def test_the_rows_of_other_writers_stay(report, writer, caplog):
+def test_the_rows_of_other_writers_stay(report, writer):
     if writer == "user":
         out = report.cluster.create_topic(report.out, compact=True)
         out.write([{"shop": "b", "cents": 7}], keys=["b"])
     report.version().run(until="end")
     if writer == "program":
         report.version(name=f"{report.id}.other").run(until="end")
+    for _ in range(2):
+        with pytest.raises(IncompatibleProgramError, match=r"the key b'b'.*pabal topic clear"):
+            report.version(paid).run(until="end")
+    report.version(paid).run(until="end", keep_results=True)
     report.version(paid).run(until="end")
     assert report.sums() == {"a": 10, "b": 7}
-    assert "does not compute, such as the key b'b'; they stay" in caplog.text
 
 
-def test_streams_are_not_repeated(report, caplog):
+def test_an_output_with_foreign_rows_is_right_after_it_is_cleared(report):
+    out = report.cluster.create_topic(report.out, compact=True)
+    out.write([{"shop": "c", "cents": 7}], keys=["c"])
+    report.version().run(until="end")
+    out.clear()
+    report.version(paid).reset()
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10}
+
+
+def test_streams_are_not_repeated(report):
     clicks = report.cluster.create_topic(f"{report.id}.clicks")
     clicks.write(["a", "b"])
 
@@ -216,20 +230,108 @@ def test_streams_are_not_repeated(report, caplog):
         return program
 
     version(lambda sales: sales, "x").run(until="end")
+    with pytest.raises(IncompatibleProgramError, match=r"yields a stream.*pabal streams reset"):
+        version(paid, "b").run(until="end")
+    assert report.sums() == {"a": 510, "b": 7}
+    version(paid, "b").run(until="end", keep_results=True)
     version(paid, "b").run(until="end")
     assert report.sums() == {"a": 10}
     assert len(report.cluster.topic(f"{report.id}.copy")) == 2
-    assert "table(counts) are new or have changed" in caplog.text
-    assert "only to records from now on" in caplog.text
 
 
-def test_a_table_whose_topic_has_lost_records_keeps_its_state(report, caplog):
+@dataclass
+class Count:
+    n: int = 0
+
+    def on_record(self, sale) -> int:
+        self.n += 1
+        return self.n
+
+
+def total(sales, out, **more):
+    sales.group_by("shop").agg(col("cents").sum(), **more).to(out)
+
+
+def windowed(sales, out, grace):
+    sales.group_by("shop").window(tumbling(days=1), grace=grace).agg(col("cents").sum()).to(out)
+
+
+def above(least):
+    return lambda sales, out: total(sales.filter(lambda sale: sale["cents"] > least), out)
+
+
+def run_stream(report, *branches, **settings):
+    program = report.cluster.streams(report.id, application_server="off")
+    for index, branch in enumerate(branches):
+        branch(program.stream(report.sales.name), f"{report.out}{index or ''}")
+    with program.start(**settings) as running:
+        running.wait_until_caught_up(PATIENCE)
+    return program
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (total, [lambda sales, out: total(sales, out, n=col("cents").len())]),
+        (total, [lambda sales, out: total(paid(sales), out)]),
+        (above(0), [above(100)]),
+        (total, [total, lambda sales, out: sales.unique("shop", within=60).to(out)]),
+        (total, [total, lambda sales, out: sales.group_by("paid").process(Count).to(out)]),
+        (total, [total, total]),
+    ],
+)
+def test_an_edit_that_earlier_rows_would_miss_is_refused(report, before, after):
+    run_stream(report, before)
+    with pytest.raises(IncompatibleProgramError, match="pabal streams reset"):
+        run_stream(report, *after)
+    run_stream(report, before).reset()
+    run_stream(report, *after)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (total, [total, lambda sales, out: paid(sales).to(out)]),
+        (total, [lambda sales, out: total(sales.peek(lambda sale: None), out)]),
+        (lambda sales, out: sales.to(out), [lambda sales, out: paid(sales).to(out)]),
+        (lambda *both: windowed(*both, 60), [lambda *both: windowed(*both, 600)]),
+        (lambda sales, out: total(sales.drop("paid"), out), None),
+    ],
+)
+def test_other_edits_and_new_fields_go_on(report, before, after):
+    run_stream(report, before)
+    report.sales.write([{"shop": "b", "paid": True, "cents": 1, "note": "new"}], keys=["4"])
+    run_stream(report, *(after or [before]))
+
+
+def test_another_version_of_python_is_no_edit(report, monkeypatch):
+    run_stream(report, above(0))
+    monkeypatch.setattr(edits, "_PYTHON", "2.7")
+    run_stream(report, above(1))  # It stands for the same function in other bytecode.
+    assert report.sums() == {"a": 510, "b": 7}
+
+
+def test_an_edit_is_noticed_at_the_first_start_after_format_8(report):
+    run_stream(report, total)
+    listing = report.cluster.topic(f"{report.id}-program")
+    version = [one.value for one in listing.read() if one.key == "version"][-1]
+    earlier = {name: version[name] for name in ("results", "sources")}
+    listing.write([earlier], keys=["version"], partition=0)
+    with pytest.raises(IncompatibleProgramError, match="pabal streams reset"):
+        run_stream(report, above(100))
+    report.sales.write([{"shop": "b", "paid": True, "cents": 1, "note": "new"}], keys=["4"])
+    run_stream(report, total)
+    assert report.sums() == {"a": 510, "b": 8}
+
+
+def test_a_table_whose_topic_has_lost_records_keeps_its_state(report):
     report.version().run(until="end")
     report.sales.config["cleanup.policy"] = "delete"
     report.sales.clear()
-    report.version(paid).run(until="end")
+    assert "outdated" in {one.kind for one in report.version(paid).changes()}
+    with pytest.raises(IncompatibleProgramError, match="retention has deleted records of"):
+        report.version(paid).run(until="end")
     assert report.sums() == {"a": 510, "b": 7}
-    assert f"retention has deleted records of {report.sales.name}" in caplog.text
 
 
 class Table:
@@ -328,14 +430,13 @@ def test_a_stream_does_not_count_the_rows_that_a_repair_sends_again(table, caplo
     assert "1 row is ignored" in caplog.text
 
 
-def test_a_table_keeps_the_values_that_compaction_may_have_removed(table, caplog):
+def test_a_table_keeps_the_values_that_compaction_may_have_removed(table):
     table.send(("unchanged", '["price"]'), id=1, zip=10117)
     table.program().run(until="end")
     table.types["note"] = "text"
     table.send(id=2, zip=1, price="1.00", note="new")
     table.program().run(until="end")
     assert table.total() == 11
-    assert "compaction may have removed values" in caplog.text
 
 
 def test_a_delete_with_the_new_columns_does_not_hide_that_one_is_gone(table):
@@ -369,5 +470,5 @@ def test_a_namesake_does_not_displace_state_that_cannot_be_computed_again(report
         return sales.peek(lambda sale: None)
 
     report.version(peeked).run(until="end")
-    with pytest.raises(ValueError, match=r"would start empty.*another name="):
+    with pytest.raises(IncompatibleProgramError, match="would see all rows again"):
         with_a_namesake(report, peeked).run(until="end")

@@ -196,3 +196,15 @@ def test_columns_are_inferred_within_an_envelope(cluster, form):
         sales.write(row, key="id", value_serializer=serializer)
     assert run(cluster, read="table").to_dicts() == [row]
     assert cluster.topic("out").read().keys == sales.read().keys
+
+
+def test_rows_that_a_function_sorts_keep_their_keys(cluster):
+    def ranked(frame: pd.DataFrame) -> pd.DataFrame:
+        return frame.sort_values("cents")
+
+    rows = [{"guest": "ann", "cents": 9}, {"guest": "bob", "cents": 1}]
+    cluster.create_topic("sales", 1).write(rows, key="guest")
+    run(cluster, lambda sales: sales.map_batches(ranked))
+    assert [(one.key, one.value) for one in cluster.topic("out").read()] == [
+        (row["guest"], row) for row in rows
+    ]

@@ -32,12 +32,13 @@ def sizes(firms, by="region"):
     )
 
 
-def driven(report, source="table"):
+def driven(report, source="table", *, has_two_nulls=True):
     shop = Streams("shop")
     report(*(getattr(shop, source)(name, Firm, key="id") for name in ROWS)).to("out")
     test = TestDriver(shop, partitions=2)
     for name, rows in ROWS.items():
-        test.send_many(name, rows, key="id")
+        sent = [row for row in rows if has_two_nulls or row.region or name == "buyers"]
+        test.send_many(name, sent, key="id")
     return test
 
 
@@ -114,7 +115,7 @@ def test_groups_without_nulls_keep_their_key(by, key):
     ],
 )
 def test_a_later_step_sees_the_joined_key(step, key):
-    assert key in by_key(driven(lambda *both: step(regions(*both), both[0])))
+    assert key in by_key(driven(lambda *both: step(regions(*both), both[0]), has_two_nulls=False))
 
 
 def test_a_key_serializer_gets_the_joined_key():
@@ -122,7 +123,7 @@ def test_a_key_serializer_gets_the_joined_key():
         regions(*both).to("upper", key_serializer=lambda key: str(key).upper().encode())
         return both[0]
 
-    assert "WEST" in {row.key for row in driven(report).read_records("upper")}
+    assert "WEST" in {row.key for row in driven(report, has_two_nulls=False).read_records("upper")}
 
 
 def test_a_function_runs_once_for_both_forms():
@@ -132,7 +133,7 @@ def test_a_function_runs_once_for_both_forms():
         return joined
 
     seen = []
-    driven(report).finish()
+    driven(report, has_two_nulls=False).finish()
     assert [row["region"] for row in seen].count("west") == 1
 
 
@@ -141,7 +142,7 @@ def test_a_join_on_an_expression_keeps_the_columns_of_both_sides():
     assert (None, "west") in [(row["region"], row["region_right"]) for row in rows]
 
 
-def test_a_step_that_needs_the_key_gets_it_with_a_warning(caplog):
+def test_a_step_that_needs_the_key_gets_it_and_stops_at_two_nulls():
     def report(buyers, sellers):
         joined = regions(buyers, sellers).with_columns(col("size").fill_null(0))
         joined.table("regions")
@@ -149,33 +150,17 @@ def test_a_step_that_needs_the_key_gets_it_with_a_warning(caplog):
         sellers.join(joined, on="region", suffix="_2").to("looked_up")
         return joined
 
-    test = driven(report, "stream")
-    assert len(by_key(test)) == 5
+    test = driven(report, "stream", has_two_nulls=False)
     assert test.table("regions").get("west")["size_right"] == 64
     assert {row["region"] for row in test.read("by_keys") if row} == {"north", "east"}
-    assert "call fill_null before group_by" in caplog.text
+    with pytest.raises(RuntimeError, match="call fill_null before group_by"):
+        driven(report, "stream").finish()
 
 
 @pytest.fixture(scope="module")
 def cluster():
     with pabal.Cluster(config=BROKERS) as started:
         yield started
-
-
-def test_the_state_of_an_earlier_release_goes_on_by_the_keys(cluster):
-    def keys_after(**on):
-        shop = cluster.streams("shop")
-        buyers, sellers = (sizes(shop.stream(name, Firm)) for name in ROWS)
-        full(buyers, sellers, **on).join(buyers, **on, how="left", suffix="_2").to("out")
-        shop.run(until="end")
-        return {*cluster.topic("out").read(latest=True).keys}
-
-    for name, rows in ROWS.items():
-        cluster.create_topic(name).write(rows)
-    before = keys_after()
-    cluster.topic("shop-program").write([None], keys=["joins"], partition=0)
-    cluster.topic("sellers").write([Firm(7, "south", 1)])
-    assert keys_after(on="region") == before | {"south"}
 
 
 def test_frames_keep_their_types(cluster):

@@ -75,7 +75,7 @@ def test_a_new_version_takes_over_from_a_running_one(
     changed.stream("entries", Entry).unique("id", within=60).to("distinct")
     with new_ledger().start(topics.servers, state_dir=tmp_path / "a") as old:
         old.wait_until_caught_up()
-        with changed.start(topics.servers, state_dir=tmp_path / "b") as new:
+        with changed.start(topics.servers, state_dir=tmp_path / "b", keep_results=True) as new:
             eventually(lambda: "ledger: another version has taken over" in caplog.text)
             send_more(topics, sent)
             new.wait_until_caught_up()

@@ -312,28 +312,39 @@ def test_a_stream_looks_up_a_computed_column_that_equals_the_key(shop, customers
 
 @pytest.mark.parametrize("name", ["customer_id", "buyer"])
 @pytest.mark.parametrize("arguments", [["on"], ["left_on"], ["left_on", "right_on"]])
-def test_on_a_column_that_is_computed_from_the_key_is_a_warning(
-    shop, customers, orders, name, arguments, caplog
+def test_on_a_column_that_is_computed_from_the_key_is_compared(
+    shop, customers, orders, name, arguments
 ):
     computed = col("customer_id").fill_null(0).alias(name)
     left, right = orders.with_columns(computed), customers.with_columns(computed)
     assert pairs(shop, left.join(right, **dict.fromkeys(arguments, name))) == AS_IN_SQL
-    assert caplog.text.count(f"left_on='{name}' alone") == (arguments == ["on"])
 
 
 @pytest.mark.parametrize(
-    ("left", "key", "partner"),
-    [("table", "order_id", 3), ("table", None, 1), ("stream", "order_id", 1), ("stream", None, 1)],
+    ("left", "key"), [("table", None), ("stream", "order_id"), ("stream", None)]
 )
-def test_rows_that_may_refer_to_their_own_kind_are_a_warning(shop, left, key, partner, caplog):
+def test_rows_of_one_kind_are_not_taken_to_refer_to_each_other(shop, left, key):
     orders = shop.table("orders", Order, key=key)
     rows = orders if left == "table" else orders.to_stream()
-    rows.join(orders, on="customer_id").filter(col("order_id") == 3).to("out")
-    (row,) = shop.apply(orders=ORDERS, key={"orders": "order_id"})["out"]
-    assert row["order_id_right"] == partner
-    assert caplog.text.count("left_on='customer_id' alone") == 1
+    rows.join(orders, on="customer_id").to("out")
+    with pytest.raises((ValueError, FailedRecordError), match="left_on='customer_id' alone"):
+        shop.apply(orders=ORDERS, key={"orders": "order_id"})
 
 
-def test_a_join_of_other_columns_is_no_warning(shop, customers, orders, caplog):
-    assert pairs(shop, customers.join(orders, on="customer_id")) == AS_IN_SQL
-    assert not caplog.messages
+@pytest.mark.parametrize("how", ["inner", "left"])
+@pytest.mark.parametrize("key", [None, "customer_id"])
+@pytest.mark.parametrize(
+    ("then", "names"),
+    [
+        (lambda rows: rows, ["order_id", "customer_id", "name"]),
+        (lambda rows: rows.filter(lambda row: True).drop("order_id"), ["customer_id", "name"]),
+        (lambda rows: rows.rename({"name": "n"}).to_stream(), ["order_id", "customer_id", "n"]),
+    ],
+)
+def test_a_join_of_tables_has_its_column_once(shop, orders, how, key, then, names):
+    rows = then(orders.join(shop.table("customers", Customer, key=key), on="customer_id", how=how))
+    rows.to("out")
+    rows.table("named")
+    keys = {"orders": "order_id", "customers": "customer_id"}
+    results = shop.apply(orders=ORDERS, customers=CUSTOMERS, key=keys)
+    assert rows.columns == [*results["out"][0]] == [*results["named"][0]][-len(names) :] == names

@@ -109,7 +109,10 @@ def test_a_changed_program_keeps_its_state_or_is_refused(topics: Topics) -> None
     assert refusal.match("another name=.*pabal streams reset")
     assert first.state == "running"
 
-    with new_ledger(newest=col("id").max()).start(topics.servers) as second:
+    edited = new_ledger(newest=col("id").max())
+    with pytest.raises(IncompatibleProgramError, match="keep_results=True"):
+        edited.start(topics.servers)
+    with edited.start(topics.servers, keep_results=True) as second:
         assert first.state == "stopped"
         assert "sums: kept; newest starts empty, least is dropped" in map(str, second.changes)
         topics.send("entries", entries(10, 1, accounts=1))

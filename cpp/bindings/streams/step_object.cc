@@ -7,6 +7,7 @@
 
 #include "bindings/streams/column_types.h"
 #include "bindings/streams/expression_object.h"
+#include "bindings/streams/locked.h"
 #include "bindings/streams/python_functions.h"
 
 namespace py = pybind11;
@@ -63,9 +64,25 @@ public:
         return how == "left" ? streams::JoinKind::left : streams::JoinKind::full;
     }
 
+    record::KeyPartitioner partitioner() const {
+        if (!options_.contains("partitioner")) return record::KeyPartitioner::murmur2;
+        return (*this)["partitioner"].cast<record::KeyPartitioner>();
+    }
+
 private:
     py::dict options_;
 };
+
+std::function<std::string(std::string_view)> key_check_from(py::object check) {
+    return [shared = shared_object(std::move(check))](std::string_view key) -> std::string {
+        const Locked locked;
+        try {
+            return (*shared)(py::bytes(key)).cast<std::string>();
+        } catch (const py::error_already_set& error) {
+            return error.what();
+        }
+    };
+}
 
 streams::Source source_action(const StepOptions& options, py::handle deserializer) {
     streams::Source source;
@@ -84,14 +101,10 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
             options.flag("names_key") ? streams::KeyForm::object : streams::KeyForm::value;
     }
     source.is_key_guessed = !options.flag("is_key_declared");
-    source.needs_plain_keys = options.flag("needs_plain_keys");
-    if (options.is_set("needs_joined_keys")) {
-        source.joined_prefix = options.text("joined_prefix");
-        source.joined_columns = schema_from(options["joined_columns"]);
-    }
     if (options.is_set("needs_one_spelling")) {
         source.spelling_error = options.text("spelling_error");
         source.example_key = options.text("example_key");
+        source.check_first_key = key_check_from(options["check_first_key"]);
     }
     source.exact_columns = options["exact_columns"].cast<std::vector<std::size_t>>();
     source.needs_all_members = options.is_set("needs_all_members");
@@ -207,7 +220,7 @@ streams::Action action_from(py::handle step) {
                                     options.text("suffix")};
     }
     if (kind == "join_tables") {
-        return streams::JoinTables{options.join_kind(), options.text("suffix")};
+        return streams::JoinTables{options.join_kind(), options.text("suffix"), options.is_set("pairs_nulls")};
     }
     if (kind == "sink") {
         using Names = std::vector<std::string>;
@@ -216,7 +229,8 @@ streams::Action action_from(py::handle step) {
                              call.is_none() ? nullptr : function_from(call),
                              options["topics"].cast<Names>(),
                              options["row_key"].cast<std::optional<Names>>(),
-                             options.text("detailed_types")};
+                             options.text("detailed_types"),
+                             options.partitioner()};
     }
     throw py::value_error("unknown kind of step: " + kind);
 }
@@ -228,7 +242,7 @@ streams::Step step_from(py::handle step) {
     for (const py::handle check : step.attr("options").attr("get")("checks", py::tuple())) {
         checks.push_back(
             {check.attr("side").cast<std::size_t>(), named_expressions(check.attr("columns")),
-             check.attr("message").cast<std::string>(), check.attr("only_warns").cast<bool>()});
+             check.attr("message").cast<std::string>()});
     }
     return {action_from(step),
             {},

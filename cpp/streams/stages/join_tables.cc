@@ -11,9 +11,9 @@ namespace pabal::streams {
 namespace {
 
 constexpr std::string_view shared_null_key =
-    "both tables have a row with null in its key. SQL keeps them apart, but this result has one "
-    "row for each key, so they are paired; join with on= and do not use the result's key, or call "
-    "fill_null before group_by, with different values to keep them apart";
+    "both tables of a full join have a row with null in its key. SQL keeps them apart, but this "
+    "result has one row for each key; join with on= and do not use the result's key, or call "
+    "fill_null before group_by";
 
 class JoinTablesStage final : public Stage {
 public:
@@ -69,10 +69,10 @@ private:
             left = left.unless_marked(marks_[0]);
             right = right.unless_marked(marks_[1]);
             if (left.exists && right.exists && std::ranges::any_of(parts.columns, is_null)) {
-                if (action<JoinTables>().kind == JoinKind::full) {
-                    warn_once(updates, row, shared_null_key);
-                } else {
+                if (action<JoinTables>().kind != JoinKind::full) {
                     right = {};
+                } else if (!action<JoinTables>().pairs_nulls) {
+                    stop(std::string(shared_null_key));
                 }
             }
             const bool exists = has_result(left.exists, right.exists);

@@ -62,7 +62,7 @@ public:
                 record.headers = with_deleted_row(record.headers, rows, row);
             }
             record.timestamp = std::clamp<Time>(times[row], 0, furthest) / 1000;
-            record.partition = context_.partition_for(topic, record.key);
+            record.partition = partition_of(topic, record.key);
             const std::size_t size =
                 record.key.size() + record.value.size() + record.headers.size();
             if (size <= context_.limit_of(topic)) {
@@ -79,6 +79,13 @@ public:
     }
 
 private:
+    std::int32_t partition_of(std::size_t topic, std::string_view key) const {
+        if (sink_.partitioner == record::KeyPartitioner::murmur2 || key.empty())
+            return context_.partition_for(topic, key);
+        const std::int32_t count = context_.layout.partitions[topic];
+        return record::partition_for_key(sink_.partitioner, as_bytes(key), count)->value();
+    }
+
     Frame without_idle_deletions(Frame rows) {
         const auto slots = written_->slots(entry_keys(*rows.columns[meta::key], arena()));
         const columns::ColumnPtr deleted = rows.columns[meta::deleted];

@@ -260,7 +260,6 @@ private:
 
     Frame with_read_keys(Frame rows) {
         const columns::ColumnPtr keys = rows.columns[meta::key];
-        check_joined_keys(*keys);
         if (source_.key.empty()) return rows;
         std::vector<columns::RowError> errors;
         rows.columns[meta::key] = share(read_keys(source_.key, source_.key_form, *keys, arena(),
@@ -281,32 +280,14 @@ private:
         for (std::size_t row = 0; example_key_.empty() && row < keys.size(); ++row) {
             example_key_ = keys[row];
             may_respell_example_ = may_respell(rows, row);
+            if (example_key_.empty()) continue;
+            if (auto reason = source_.check_first_key(example_key_); !reason.empty())
+                return stop(std::move(reason));
         }
         const auto row = find_other_spelling(keys, example_key_);
         if (!row) return;
         is_watching_spelling_ = false;
         if (!may_respell_example_ || !may_respell(rows, *row)) stop(source_.spelling_error);
-    }
-
-    void check_joined_keys(const columns::Column& keys) {
-        const columns::Schema& joined = source_.joined_columns;
-        if (!source_.needs_plain_keys && source_.joined_prefix.empty()) return;
-        std::vector<columns::RowError> unread;
-        const columns::Column own =
-            joined.empty() ? columns::Column{}
-                           : read_keys(joined, KeyForm::value, keys, arena(), &unread);
-        for (std::size_t row = 0; row < keys.size; ++row) {
-            const std::string_view key = keys.texts[row];
-            const bool is_plain = !key.starts_with("{\"") && !key.starts_with('\0');
-            const bool fits = (is_plain || !source_.needs_plain_keys) &&
-                              key.starts_with(source_.joined_prefix) &&
-                              (joined.empty() || bytes_in(own, row) == key);
-            if (fits || key.empty()) continue;
-            return stop(fmt::format(
-                "{0} has the key {1}, which its join cannot compare with the other side; read {0} "
-                "with key=, and start over with `pabal streams reset`",
-                source_.topic, columns::excerpt_of(key)));
-        }
     }
 
     Frame decode(Frame rows, std::vector<columns::RowError>* errors) {

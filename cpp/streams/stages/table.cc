@@ -64,12 +64,8 @@ void TableStage::check_keys(const Frame& rows) {
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             if (held->texts[row] == rows.columns[meta::key]->texts[row]) continue;
             if (may_delete(input()) && numbers_in(rows, meta::deleted)[row] != 0) continue;
-            if (check.only_warns) {
-                warn_once(rows, row, check.message);
-            } else {
-                errors.push_back({row, "", check.message});
-                FailureMarks({&check, 1}, check.side).append_to(&marks_[row]);
-            }
+            errors.push_back({row, "", check.message});
+            FailureMarks({&check, 1}, check.side).append_to(&marks_[row]);
         }
     }
     if (!errors.empty()) without_failed(rows, errors);

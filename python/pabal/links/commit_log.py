@@ -58,6 +58,7 @@ LISTED = {
     "claim/": {"at"},
     "rows/": {"topic_id", "type", "key"},
     "spelling/": {"form", "names", "kinds", "is_spaced", "around", "size_bytes"},
+    "partitioner/": {"name"},
     "format": {"number"},
     "version": {"results", "sources"},
     "joins": {"by_key"},

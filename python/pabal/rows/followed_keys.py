@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
+from pabal._client.placement import explain
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
 from pabal.internal_topics.clients import Clients
 from pabal.records import Record
@@ -29,6 +30,19 @@ def topic_spelling(clients: Clients, topic: str, names: Sequence[str]) -> Spelli
     if found is None or not found.fits(names):
         return None
     return replace(found, names=found.names or tuple(names))
+
+
+def topic_partitioner(clients: Clients, topic: str) -> str | None:
+    """Return the partitioner that has clearly placed a topic's newest keys, unless it is Java's."""
+    try:
+        count = len(clients.admin.describe_topic(topic).partitions)
+        records = _newest(clients, topic) if count > 1 else []
+    except (UnknownTopicOrPartitionError, TopicAuthorizationFailedError):
+        return None
+    match explain(sorted({(one.key, one.partition) for one in records if one.key}), count):
+        case [(name, found)], True if name != "java" and found == count:
+            return str(name)
+    return None
 
 
 def _newest(clients: Clients, topic: str) -> list[Record]:

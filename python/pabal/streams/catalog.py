@@ -14,12 +14,13 @@ from pabal.rows.inference import widened
 from pabal.rows.sampled_rows import SampledRows, sampled_rows
 from pabal.rows.topic_types import TopicTypes
 from pabal.rows.translation import Translator
+from pabal.streams.joined_keys import with_joined_keys
 from pabal.streams.key_samples import Sample
 from pabal.streams.key_schemas import ordered_across_key_schemas
 from pabal.streams.live.clients import Clients
-from pabal.streams.live.program_topic import ProgramTopic
+from pabal.streams.live.program_topic import FORMAT, ProgramTopic
 from pabal.streams.sources import Inferred, Reading, following_its_table, require_prefix
-from pabal.streams.steps import Step
+from pabal.streams.steps import Ordered, Step
 from pabal.streams.used_columns import KEY
 
 _SAMPLED_OFFSETS = 10_000  # At each end of a topic.
@@ -42,10 +43,12 @@ class Catalog(Protocol):
 
 
 class ClusterCatalog:
-    """The `Catalog` of a cluster."""
+    """The `Catalog` of a cluster, for the plan of these ``steps``."""
 
-    def __init__(self, clients: Clients) -> None:
+    def __init__(self, clients: Clients, steps: Ordered | None = None) -> None:
         self._clients = clients
+        self._steps = steps or {}
+        self._samples: dict[str, Sample] = {}  # By topic.
 
     def topics(self) -> list[str]:
         return list(self._clients.admin.list_topics())
@@ -55,11 +58,31 @@ class ClusterCatalog:
         # By time, because the key may have changed.
         records = sorted(found.sample, key=lambda record: record.timestamp or 0)
         messages = [(record.key, record.value, record.headers) for record in records]
-        return Sample(messages, found.key, may_grow=True)
+        sample = self._samples[source.options["topic"]] = Sample(messages, found.key)
+        return sample
 
     def guarded(self, step: Step, used: frozenset[str]) -> Step:
         following = following_its_table(step, used, self._described_later)
-        return ordered_across_key_schemas(following, self._clients, is_key_used=KEY in used)
+        return ordered_across_key_schemas(
+            following, self._clients, self._joins_match, is_key_used=KEY in used
+        )
+
+    def _joins_match(self, clients: Clients) -> bool:
+        """Return whether the joins would read the same keys if the topics had not been empty."""
+
+        def newer(source: Step) -> Sample:
+            first = self._samples.get(source.options["topic"])
+            if first and any(key for key, _, _ in first.records):
+                return first
+            return ClusterCatalog(clients).sample(source)
+
+        try:
+            now = with_joined_keys(self._steps, newer)
+        except ValueError:
+            return False
+        before = with_joined_keys(self._steps, lambda one: self._samples[one.options["topic"]])
+        pairs = zip(before, now, strict=True)
+        return all(old.shape.key or not new.shape.key for old, new in pairs)
 
     def described(self, program_id: str, reading: Reading) -> Reading:
         """Return the reading of a source without a class, with the columns of its topic."""
@@ -86,7 +109,7 @@ class ClusterCatalog:
             kind, names = self._sampled(reading)
             if earlier is not None and earlier.topic_id == topic_id:
                 kind, names = widened(earlier.type, kind), earlier.key
-        elif earlier is None and listing.version and topic in listing.version.sources:
+        elif listing.format < FORMAT and earlier is None and topic in listing.sources:
             key = found.key and {name: coarse.get(name, found.key[name]) for name in found.key}
             return replace(reading, found=replace(found, columns=coarse, key=key))
         else:

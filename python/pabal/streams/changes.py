@@ -53,17 +53,16 @@ class StateChange:
     ----------
     store : str
         The name of the store.
-    kind : {"kept", "new", "recomputed", "unused", "incompatible"}
+    kind : {"kept", "new", "recomputed", "unused", "outdated", "incompatible"}
         A new store starts empty, and a recomputed one is filled again from the tables that it
-        comes from. An unused one stays in the cluster until a reset.
+        comes from. An unused one stays in the cluster until a reset. An outdated one does not have
+        what the program would have computed, and needs a reset or ``keep_results=True``.
     added, dropped : tuple of str
         Fields of a kept store. A nested one has a name such as ``address.zip``.
     conflict : str
-        What an incompatible store was, and what it would be now.
+        What an incompatible store was and would be now, or why a store is outdated.
     defaulted : tuple of str
         The added fields whose default the stored rows get. The others start empty.
-    warnings : tuple of str
-        How the results differ from those of a program that starts anew.
 
     Examples
     --------
@@ -72,12 +71,11 @@ class StateChange:
     """
 
     store: str
-    kind: Literal["kept", "new", "recomputed", "unused", "incompatible"]
+    kind: Literal["kept", "new", "recomputed", "unused", "outdated", "incompatible"]
     added: tuple[str, ...] = ()
     dropped: tuple[str, ...] = ()
     conflict: str = ""
     defaulted: tuple[str, ...] = ()
-    warnings: tuple[str, ...] = ()
 
     @property
     def details(self) -> str:
@@ -87,7 +85,7 @@ class StateChange:
             for name in self.added
         ]
         dropped = [f"{name} is dropped" for name in self.dropped]
-        return self.conflict or ", ".join([*added, *dropped, *self.warnings])
+        return self.conflict or ", ".join([*added, *dropped])
 
     def __str__(self) -> str:
         return f"{self.store}: {self.kind}" + (f"; {self.details}" if self.details else "")
@@ -131,8 +129,6 @@ def continuation(
     changes = compare(earlier.values(), stores)
     for index, store in enumerate(plan.stores):
         change, new = changes[index], stores[index]
-        if keeps_digits:
-            change = replace(change, warnings=change.warnings + stored_keys.warnings(store.keys))
         if change.kind == "kept":
             before = earlier[store.name]
             stores[index] = replace(new, history=_history(before, new))
@@ -170,17 +166,19 @@ def as_recomputed(changes: Iterable[StateChange], stores: Set[str]) -> list[Stat
     return [StateChange(one.store, "recomputed") if one.store in stores else one for one in changes]
 
 
-def require_compatible(changes: Iterable[StateChange]) -> None:
-    """Raise an `IncompatibleProgramError` if one of the stores is incompatible."""
-    conflicts = [
-        f"the state {change.store} would be lost: {change.conflict}"
-        for change in changes
-        if change.kind == "incompatible"
-    ]
-    if conflicts:
+def require_compatible(changes: Sequence[StateChange]) -> None:
+    """Raise an `IncompatibleProgramError` if one of the stores is incompatible or outdated."""
+    lost = [one for one in changes if one.kind == "incompatible"]
+    if conflicts := [f"the state {one.store} would be lost: {one.conflict}" for one in lost]:
         raise IncompatibleProgramError(
-            f"{'; '.join(conflicts)}. Give the step another name= to start it empty, or run "
-            "`pabal streams reset` to compute all state again from the sources"
+            f"{'; '.join(conflicts)}. Give the step another name= and start it empty with "
+            "keep_results=True, or run `pabal streams reset` to compute all state again"
+        )
+    if outdated := next((one for one in changes if one.kind == "outdated"), None):
+        raise IncompatibleProgramError(
+            f"the results of {outdated.store} would be wrong: {outdated.conflict}. Run `pabal "
+            "streams reset` to compute all results from the records that the sources still have, "
+            "or start with keep_results=True to go on with the results so far"
         )
 
 
@@ -202,14 +200,7 @@ def _change(old: StoreDescription | None, new: StoreDescription) -> StateChange:
     if conflicts:
         return StateChange(new.name, "incompatible", conflict=", ".join(conflicts))
     defaulted = tuple(name for name, one in added.items() if one and one.default_json is not None)
-    warnings = tuple(
-        f"{one.name} was chosen by comparing texts, so a stored value may be wrong until a reset"
-        for one in new.schema
-        if old.key_spellings is None
-        and one.type.kind == "decimal"
-        and before.get(one.name, "").startswith(("min(", "max("))
-    )
-    return StateChange(new.name, "kept", tuple(added), tuple(dropped), "", defaulted, warnings)
+    return StateChange(new.name, "kept", tuple(added), tuple(dropped), "", defaulted)
 
 
 def _unless_moved(change: StateChange, stores: Iterable[StoreDescription]) -> StateChange:

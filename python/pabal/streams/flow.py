@@ -53,12 +53,13 @@ class Flow(Generic[T]):
     @property
     def columns(self) -> list[str]:
         """The names of the columns."""
-        return self._node.names
+        return list(self.schema)
 
     @property
     def schema(self) -> dict[str, Type]:
         """The types of the columns, by their names."""
-        return {field.name: field.type for field in self._node.step.shape.schema}
+        fields, copies = self._node.step.shape.schema, self._node.copies
+        return {field.name: field.type for field in fields if field.name not in copies}
 
     def filter(self, condition: Expr | str | Callable[[T], object], /, *more: Expr | str) -> Self:
         """Keep the rows that meet all conditions. The first one may be a function of a row.
@@ -202,7 +203,6 @@ class Flow(Generic[T]):
         if isinstance(key_serializer, str):
             key_serializer = serializer_of(key_serializer, "key_serializer")
         node = self._node if key_serializer is None else self._node.with_joined_key()
-        identity = row_key(node.step)
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
             node = _with_hidden(node, label, "destination", topic.cast(str))
@@ -213,16 +213,21 @@ class Flow(Generic[T]):
             label, name, names = f"to({topic_name(topic)})", topic_name(topic), []
         else:
             raise TypeError("topics= is for a topic that an expression chooses")
-        if serializer is not None:
-            serialize = stateless.serializer_call(serializer, node.rows, name)
-            node = node.call(serialize, serializes=True)
-        elif name:
-            node = with_local_bounds(node)
-        key = node.step.shape.key or OPAQUE_KEY
-        writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
-        options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
-        options["detailed_types"] = detailed_types(node.step)
-        node.then("sink", label, name=None, call=writes, rows=None, **options).keep()
+
+        def sink(node: Node) -> Node:
+            identity = row_key(node.step)
+            if serializer is not None:
+                serialize = stateless.serializer_call(serializer, node.rows, name)
+                node = node.call(serialize, serializes=True)
+            elif name:
+                node = with_local_bounds(node)
+            key = node.step.shape.key or OPAQUE_KEY
+            writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
+            options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
+            options["detailed_types"] = detailed_types(node.step)
+            return node.then("sink", label, name=None, call=writes, rows=None, **options)
+
+        node.ending(sink)
         return None
 
     def _to_each(
@@ -263,18 +268,19 @@ class Flow(Generic[T]):
         >>> Streams("text", bootstrap_servers=cluster).stream("words", str).head()
         ['tea']
         """
-        return preview.head(with_local_bounds(self._node), limit, bootstrap_servers)
+        return preview.head(with_local_bounds(self._node.without_copies()), limit, bootstrap_servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))
-        return _in_format_of(self._node, node.select("select", columns))
+        return replace(_in_format_of(self._node, node.select("select", columns)), copies=frozenset())
 
     def _with_columns(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))
         if node is self._node:
-            return node.select("with_columns", columns, keeps_others=True)
-        label = labelled("with_columns", (name for name, _ in columns))
-        return _own_columns(self._node, node, label, columns)
+            node = node.select("with_columns", columns, keeps_others=True)
+        else:
+            node = _own_columns(self._node, node, labelled("with_columns", dict(columns)), columns)
+        return replace(node, copies=node.copies.difference(dict(columns)))
 
     def _merge(self, others: Sequence[Flow[T]]) -> Node:
         for other in others:
@@ -296,7 +302,7 @@ class Flow(Generic[T]):
         nested = list(names)
         self._require_columns("unnest", nested)
         columns: list[Expr] = []
-        for name, kind in self.schema.items():
+        for name, kind in ((one.name, one.type) for one in self._node.step.shape.schema):
             if name not in nested:
                 columns.append(column(name))
             elif kind.kind == "structure":
@@ -310,12 +316,12 @@ class Flow(Generic[T]):
     def _drop(self, columns: Iterable[str | Iterable[str]]) -> Node:
         names = [name for one in columns for name in ([one] if isinstance(one, str) else one)]
         self._require_columns("drop", names)
-        kept = [(name, column(name)) for name in self.columns if name not in names]
+        kept = [(name, column(name)) for name in self._node.names if name not in names]
         return self._node.then("select", labelled("drop", names), columns=kept, keeps_others=False)
 
     def _rename(self, mapping: Mapping[str, str]) -> Node:
         self._require_columns("rename", mapping_of(mapping, "new names by old names"))
-        renamed = [column(name).alias(mapping.get(name, name)) for name in self.columns]
+        renamed = [column(name).alias(mapping.get(name, name)) for name in self._node.names]
         label, columns = labelled("rename", mapping), named_expressions(renamed)
         return self._node.then("select", label, columns=columns, keeps_others=False)
 
@@ -325,7 +331,7 @@ class Flow(Generic[T]):
         if rows.is_unchecked:
             node = node.call(stateless.typed_call(rows))
             rows = replace(row_type(kind), schema=node.step.shape.schema, applied=rows.applied)
-        return replace(node, rows=rows, format=rows.format)
+        return replace(node, rows=rows, format=rows.format, copies=frozenset())
 
     def _require_columns(self, verb: str, names: Iterable[str]) -> None:
         """Raise the engine's error, which suggests a column, if one of ``names`` is missing."""
@@ -370,7 +376,8 @@ def filtered(node: Node, condition: Expr, label: str | None = None) -> Node:
 def stored(node: Node, name: str, history: Duration | None, ttl: Duration | None) -> Node:
     """Add a step that keeps the newest row of each key."""
     kept, lives = optional_microseconds(history, "history"), optional_microseconds(ttl, "ttl")
-    return node.then("table", f"table({name})", name=name, history=kept, ttl=lives).keep()
+    label = f"table({name})"
+    return node.ending(lambda rows: rows.then("table", label, name=name, history=kept, ttl=lives))
 
 
 def _with_hidden(node: Node, label: str, name: str, value: Expr) -> Node:

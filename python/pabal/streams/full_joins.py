@@ -2,7 +2,7 @@
 
 The engine joins their keys, with one row for each key. That cannot keep two groups of nulls apart,
 so these and other columns get a left join, merged with the right rows that have no match. That
-has another key, so the join of the keys remains for steps that need theirs, and for older state.
+has another key, so the join of the keys remains for steps that need theirs.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ def joined_tables(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
     def add(sides: Join) -> Node:
         if join.how == "full":
             return _fully_joined(sides, on, left_on, right_on)
-        return sides.without_copies(sides.of_tables(on, left_on, right_on), on)
+        joined = sides.without_copies(sides.of_tables(on, left_on, right_on), on)
+        return sides.hiding_copies(joined, on)
 
     left, right = join.left.with_joined_key(), join.right.with_joined_key()
     lefts, rights = join.compared(on, left_on, right_on)
@@ -39,8 +40,6 @@ def joined_tables(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
     if join.how != "full" and KeyMatch(right.step, rights).is_key:
         join = replace(join, right=right)
     joined = add(join)
-    if on is not None and join.how != "full":
-        join.warn_if_ambiguous(on)
     if (left.step, right.step) != (join.left.step, join.right.step):
         with suppress(ValueError):  # Then no earlier program has this join.
             return _beside(joined, add(replace(join, left=left, right=right)).with_joined_key())

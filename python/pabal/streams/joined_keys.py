@@ -55,7 +55,23 @@ def with_joined_keys(
     # Decoding a source's keys for one join changes them for its other joins, so repeat.
     while any(map(program.adapt, joins)):
         pass
+    for join in _only_looked_up(steps):
+        program.changed[join] = {"pairs_nulls": True}
     return [*rebuilt(steps, program.checked)]
+
+
+def _only_looked_up(steps: Mapping[Step, list[int]]) -> list[Step]:
+    """Return the joins by key whose rows with a null key reach no result, since none matches."""
+    listed, read = [*steps], {index for inputs in steps.values() for index in inputs}
+    shown = {
+        index for index, step in enumerate(listed) if index not in read or step.kind == "table"
+    }
+    for index, step in reversed([*enumerate(listed)]):
+        inputs, how = steps[step], step.options.get("how")
+        if step.kind.startswith("join") and step.kind != "join_streams" and how != "full":
+            inputs = [] if (step.kind, how) == ("join_tables", "inner") else inputs[:1]
+        shown.update(inputs if index in shown else ())
+    return [one for i, one in enumerate(listed) if one.kind == "join_tables" and i not in shown]
 
 
 class _Program:
@@ -67,7 +83,7 @@ class _Program:
         listed = list(steps)
         self._inputs = {step: [listed[index] for index in steps[step]] for step in steps}
         self._keys = cache(lambda source: SampledKeys(source, sample_of(source)))
-        self._changed: dict[Step, dict[str, Any]] = {}
+        self.changed: dict[Step, dict[str, Any]] = {}
 
     def adapt(self, join: Step) -> bool:
         """Let one more source of a join read its keys. Return whether one had to."""
@@ -82,20 +98,22 @@ class _Program:
                     if others
                     else keys.options(other.columns, by_name=by_name)
                 )
-                self._changed[source] = self._changed.get(source, {}) | options
+                self.changed[source] = self.changed.get(source, {}) | options
                 if options.get("key"):
                     return True
         return False
 
     def checked(self, step: Step, inputs: tuple[Step, ...]) -> Step:
         """Return a step with inputs whose keys are known, unless these show that a check fails."""
+        if refusal := step.options.get("refusal"):
+            raise ValueError(refusal)
         for check in step.options.get("checks", ()):
             table = inputs[check.side]
             source = key_origins(table)[0].step
             is_unread = source.kind == "source" and not table.shape.key
             declared = self._keys(source).declared_names if is_unread else []
             key = [Origin(source, name) for name in declared]
-            if not check.only_warns and KeyMatch(table, check.written, key).is_ruled_out:
+            if KeyMatch(table, check.written, key).is_ruled_out:
                 raise ValueError(check.message)
         return replace(self._adapted(step), inputs=inputs)
 
@@ -103,18 +121,18 @@ class _Program:
         """Return a source with its new options, or a sink that writes keys as they were read."""
         if step.kind == "sink" and step.call is None:
             for source in self._side(step, None).read:
-                options = self._changed[source]
+                options = self.changed[source]
                 if serializer := _SERIALIZERS.get(options["key_translator"].key_deserializer):
                     call = key_serializer_call(serializer, options["key"], step.options["topic"])
                     return replace(step, call=call)
-        changed = self._changed.get(step)
+        changed = self.changed.get(step)
         return replace(step, options={**step.options, **changed}) if changed else step
 
     def _side(self, step: Step, key: Any) -> _Side:
         if key and not is_record_key(key):
             return _Side(tuple(Field(name, step.type_of(part)) for name, part in key))
         if step.kind == "source":
-            if found := self._changed.get(step, {}).get("key"):
+            if found := self.changed.get(step, {}).get("key"):
                 return _Side(found, read=(step,))
             if step.options["is_key_declared"]:
                 return _Side(step.shape.key or OPAQUE_KEY)

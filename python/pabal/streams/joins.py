@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal, get_args
 
 from pabal._base.arguments import text
@@ -13,16 +12,13 @@ from pabal._base.duration import Duration
 from pabal._base.plurals import counted
 from pabal.streams.expressions.expr import column
 from pabal.streams.key_match import KeyMatch
-from pabal.streams.lineage import columns_in, key_origins, origin_of
+from pabal.streams.lineage import columns_in, origin_of, right_name
 from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
-from pabal.streams.steps import EarlierJoin
 from pabal.streams.windows import microseconds
 
 How = Literal["inner", "left", "full"]
 Within = Duration | tuple[Duration, Duration]
-
-_log = logging.getLogger("pabal.streams")
 
 
 @dataclass(frozen=True)
@@ -95,37 +91,24 @@ class Join:
             return self._cheapest(left, right, possible, shared, by_name=by_name)
         keyed = [side for side in (left, right) if side.is_key or side.is_unseen]
         earlier = self._earlier(left, right, shared)
-        if earlier:  # The result keeps the columns that it has had.
-            added = earlier.step.names[len(self.left.names) :]
+        if earlier:  # Stored programs keep their columns; see `Node.copies`.
+            added = earlier.names[len(self.left.names) :]
             shared = [name for name in shared if name + self.suffix not in added]
         try:
-            joined = self._cheapest(left, right, keyed, shared, by_name=by_name)
+            return self._cheapest(left, right, keyed, shared, by_name=by_name)
         except ValueError:
             if not earlier or possible == keyed:
                 raise
             # After a cast, the keys may be comparable although the columns are not.
-            joined = self._cheapest(left, right, possible, shared, by_name=by_name)
-        if earlier and earlier.step is not joined.step:
-            joined.program._steps.earlier_joins[joined.step] = earlier
-        return joined
+            return self._cheapest(left, right, possible, shared, by_name=by_name)
 
-    def warn_if_ambiguous(self, on: Exprs) -> None:
-        """Warn if a join of tables compares the columns ``on``, but may mean the key."""
-        table, columns = self.right.step, _key(on)
-        match = KeyMatch(table, columns)
-        if match.is_key or match.is_unseen or not match.has_all:
-            return
-        key = {*key_origins(table)}
-        origins = (origin_of(table, part) for _, part in columns)
-        read = {origin_of(own.step, column(name)) for own in origins for name in own.reads}
-        is_like_key = match.may_be_key or read == key or self._refers_to_own_kind(columns)
-        if is_like_key and len(key) == len(columns):
-            _log.warning(
-                "join(on=%(on)r) compares that column of %(table)s, not its key; write "
-                "left_on=%(on)r, right_on=%(on)r to confirm that, or left_on=%(on)r alone to look "
-                "up the key, which also keeps the left table's key in the result",
-                {"on": on, "table": table.shape.name},
-            )
+    def hiding_copies(self, joined: Node, on: Exprs) -> Node:
+        """Mark the right side's copies of the columns ``on``, which Polars leaves out."""
+        named = {name for name, part in _key(on) if repr(part) == repr(column(name))}
+        named &= {*self.left.names} & {*self.right.names}
+        sides, added = (self.left.step, self.right.step), joined.names[len(self.left.names) :]
+        copies = {name for name in added if right_name(sides, self.suffix, name) in named}
+        return replace(joined, copies=joined.copies | copies)
 
     def _refers_to_own_kind(self, on: Columns) -> bool:
         """Whether both sides read these columns from alike topics, as for an employee's boss."""
@@ -136,8 +119,7 @@ class Join:
     def without_copies(self, joined: Node, on: Exprs) -> Node:
         """Drop the right side's copy of a column in ``on`` that a bare key is declared to hold.
 
-        The engine does so only for keys that are objects. A table with a class keeps the copy,
-        which earlier programs may use.
+        The engine does so only for keys that are objects.
         """
         copies = set()
         for name, part in () if on is None else _key(on):
@@ -149,15 +131,14 @@ class Join:
         kept = [name for name in joined.names if name not in copies]
         return joined if len(kept) == len(joined.names) else joined.select("select", key_of(kept))
 
-    def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> EarlierJoin | None:
+    def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> Node | None:
         """Return the join of the releases that took all but other columns for the key."""
         with contextlib.suppress(ValueError):  # They have refused it.
             own = origin_of(self.left.step, left.columns[0][1])
             other = origin_of(self.right.step, right.columns[0][1])
             is_alike = bool(shared) and {*own.step.names} == {*other.step.names}
             keyed = [side for side in (left, right) if not side.is_other] + [right] * is_alike
-            joined = self._cheapest(left, right, keyed, shared, by_name=bool(shared))
-            return EarlierJoin(joined.step, right.is_other and is_alike and not other.detours)
+            return self._cheapest(left, right, keyed, shared, by_name=bool(shared))
         return None
 
     def _cheapest(
@@ -187,12 +168,12 @@ class Join:
         key = right.in_key_order(left)
         checks = right.checks(1, [self.left.step.type_of(part) for _, part in key])
         if checks and options["by_name"] and self._refers_to_own_kind(right.columns):
-            checks = [check._replace(only_warns=True) for check in checks]
-        joined = self._step(kind, key=key, checks=checks, **options)
+            checks = [check._replace(is_recent=True) for check in checks]
         if not (right.has_all or right.is_key or right.is_unseen):
-            if right.is_ruled_out:
-                raise ValueError(right.advice())
-            _log.warning("%s", right.advice())  # A row cannot be checked for a part of its key.
+            options["refusal"] = right.advice()  # A row cannot be checked for a part of its key.
+        joined = self._step(kind, key=key, checks=checks, **options)
+        if "refusal" in options and right.is_ruled_out:
+            raise ValueError(right.advice())
         return joined
 
     def _sides(self, left: Columns, right: Columns, shared: list[str]) -> tuple[Side, Side]:

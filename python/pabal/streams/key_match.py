@@ -25,7 +25,7 @@ class KeyCheck(NamedTuple):
     written: Columns
     types: Sequence[tuple[Type, Type]]  # Of each column, and of what it is compared with.
     message: str
-    only_warns: bool = False
+    is_recent: bool = False  # Programs of format 8 go on without it.
 
     @property
     def columns(self) -> Columns:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -26,8 +25,6 @@ _JAVA_NUMBERS = {
     4: serializers.integer_deserializer,
     8: serializers.long_deserializer,
 }
-# Before the first value: an envelope, the name of a field, a quote, or the zero of a binary number.
-_START = re.compile(rb'\{"schema".*"payload": ?|\{"[^"]*": ?|["\0]')
 _TEXT_KEY = (Field("key", Type("text")),)
 
 
@@ -36,7 +33,6 @@ class Sample(NamedTuple):
 
     records: Sequence[Message]
     types: Mapping[str, Type] | None = None  # As its source or the registry declares them.
-    may_grow: bool = False  # Whether records may follow that no later sample checks.
 
 
 class SampledKeys:
@@ -89,23 +85,6 @@ class SampledKeys:
         return len(key) if self._java_deserializer else '"' if key.startswith(b'"') else ""
 
     @property
-    def newest(self) -> bytes:
-        """The newest key, if there is one."""
-        return self._raw[-1] if self._raw else b""
-
-    @property
-    def prefix(self) -> bytes:
-        """The bytes with which the keys begin because of their spelling."""
-        if not self._raw:
-            name = next(iter(self._sample.types or ()), "")
-            return f"{{{to_json(name)}:".encode() if name else b""
-        key = self._raw[-1]
-        if self._is_avro:
-            return key[:5]
-        start = _START.match(key)
-        return start[0] if start and all(one.startswith(start[0]) for one in self._raw) else b""
-
-    @property
     def _java_deserializer(self) -> serializers.Deserializer | None:
         sizes = set(map(len, self._raw))
         is_binary = len(sizes) == 1 and not self._is_avro and _look(self._raw[0]) == "binary"
@@ -125,10 +104,7 @@ class SampledKeys:
         """
         known = [other for other in others if other.spelling is not None]
         if self.spelling is None:
-            if not known or not self._sample.may_grow:
-                return {}
-            is_plain = all(other.spelling == "" for other in known)
-            return _expecting(is_plain=is_plain, like=None if is_plain else known[0])
+            return {}
         is_alike = all(
             other.spelling == self.spelling or other._every_key & self._every_key for other in known
         )
@@ -140,12 +116,7 @@ class SampledKeys:
         if kind in ("bytes", "structure", "json") and wanted[0].type.form != "untyped":
             return {}  # The program spells the keys itself.
         if not self._raw and not self._sample.types and kind != "decimal":
-            if not (wanted and self._sample.may_grow):
-                return {}
-            # `Topic.write` spells times and reals otherwise than a program does.
-            return _expecting(
-                is_plain=True, columns=wanted if kind in ("timestamp", "real") else ()
-            )
+            return {}
         translation = self._translation
         if kind == "text" and not translation.key_deserializer and self._may_be_text:
             return {}
@@ -171,7 +142,7 @@ class SampledKeys:
         else:
             names = ["key"] if kind else [f"key {index}" for index in range(len(wanted))]
             key = tuple(map(Field, names, (field.type for field in wanted))) or _TEXT_KEY
-        options = _expecting() | key_options(key, fields is not None, translation)
+        options = key_options(key, fields is not None, translation)
         needs_all = translation.key_deserializer or translation.registry
         return options | ({"translation": "all"} if needs_all else {})
 
@@ -208,19 +179,6 @@ class SampledKeys:
             f"the join with {self.topic} can never match: its keys, such as {self.example}, are "
             f"not {other}; {advice}. To compare their bytes anyway, pass key=bytes"
         )
-
-
-def _expecting(
-    *, is_plain: bool = False, like: SampledKeys | None = None, columns: Schema = ()
-) -> dict[str, Any]:
-    """Return the options that stop the source of an empty topic at a key that cannot match."""
-    return {
-        "needs_plain_keys": is_plain,
-        "needs_joined_keys": True,
-        "joined_prefix": like.prefix if like else b"",
-        "joined_columns": columns,
-        "example_key": like.newest if like else b"",
-    }
 
 
 def _respelled(key: bytes, wanted: Schema) -> bytes | None:

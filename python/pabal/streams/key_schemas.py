@@ -8,17 +8,18 @@ spellings are refused instead, because other writers' timestamps may be times of
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from pabal import errors
 from pabal.records import Record
 from pabal.rows.changes import POSITION
-from pabal.rows.key_spellings import has_two_spellings
+from pabal.rows.decoding import key_text
+from pabal.rows.key_spellings import has_two_spellings, spelling_of
 from pabal.rows.layout import KEY_COLUMNS
 from pabal.rows.topic_types import outer_records
 from pabal.schemas.schema_ids import registry_of
-from pabal.streams.class_losses import hasty
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.live.clients import Clients
@@ -27,14 +28,15 @@ from pabal.streams.steps import Step
 __all__ = ["ordered_across_key_schemas"]
 
 _SAMPLE_OFFSETS = 8  # At each end of a partition. Some may be the markers of transactions.
+_TIMEOUT_MS = 2000  # A partition without a leader must not hold up the start, or a task.
 _OWN_HEADERS = {POSITION, KEY_COLUMNS}
 _NOT_ORDERED = (
     "the keys of {} have several schemas or spellings, so a table with everywhere=True may keep an "
     "outdated row; read it without that option"
 )
 _NO_MATCH = (
-    "{0} has a key that is spelled otherwise than those of the other side of its join; read {0} "
-    "with key=, and start over with `pabal streams reset`"
+    "{0} had no keys at the start, and spells them otherwise than the other side of its join; read "
+    "both sides with key=, and start over with `pabal streams reset`"
 )
 _TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, '
 _OUTDATED_ROW = _TWO_SPELLINGS + (
@@ -48,14 +50,23 @@ _TWO_KEYS = _TWO_SPELLINGS + (
 )
 
 
-def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: bool) -> Step:
-    """Return a table's source with ``time=`` if its keys need that, or else on guard for it."""
+def ordered_across_key_schemas(
+    step: Step, clients: Clients, joins_match: Callable[[Clients], bool], *, is_key_used: bool
+) -> Step:
+    """Return a table's source with ``time=`` if its keys need that, or else on guard for it.
+
+    ``joins_match`` says whether the plan's joins suit the keys that the topics have by then.
+    """
     options = step.options
     if step.kind != "source" or not (options["is_table"] or is_key_used):
         return step
+    topic, sample = options["topic"], list[Record]()
     if not options["key"]:
-        return step if options["is_key_declared"] else _comparing_bytes(step, clients)
-    topic = options["topic"]
+        if options["is_key_declared"]:
+            return step
+        with _hasty(clients) as readers:
+            sample = _sample(readers, topic)
+        return _watching(step, sample, _TWO_KEYS.format(topic), clients, joins_match)
     is_in_log_order = options["is_table"] and options["time"] is None
     if not is_in_log_order or _partition_count(clients, topic) <= 1:
         return step
@@ -73,28 +84,55 @@ def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: boo
             raise ValueError(_NOT_ORDERED.format(topic))
         return replace(step, options={**options, "time": record.timestamp})
     step = replace(step, options={**options, "translator": replace(translation, key_order=order)})
-    return _watching(step, sample, _NOT_ORDERED if options["is_global"] else _OUTDATED_ROW)
+    error = (_NOT_ORDERED if options["is_global"] else _OUTDATED_ROW).format(topic)
+    return _watching(step, sample, error, clients, joins_match)
 
 
-def _comparing_bytes(source: Step, clients: Clients) -> Step:
-    sample: list[Record] = []
-    with hasty(clients) as readers:
-        sample = _sample(readers, source.options["topic"])
-    return _watching(source, sample, _TWO_KEYS)
-
-
-def _watching(source: Step, sample: Sequence[Record], template: str) -> Step:
+def _watching(
+    source: Step,
+    sample: Sequence[Record],
+    error: str,
+    clients: Clients,
+    joins_match: Callable[[Clients], bool],
+) -> Step:
     """Refuse a sample whose keys have two spellings, and have the source stop at a second one."""
-    # When pabal's sources and programs respell a key, they delete the old spelling.
-    if sample and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample):
+    if _is_respelled_safely(sample):
         return source
     keys, topic = [one.key for one in sample if one.key], source.options["topic"]
     if has_two_spellings(keys):
-        raise ValueError(template.format(topic))
-    example = keys[0] if keys else source.options.get("example_key", b"")
-    error = (_NO_MATCH if example and not keys else template).format(topic)
-    watch = {"needs_one_spelling": True, "spelling_error": error, "example_key": example}
-    return replace(source, options={**source.options, **watch})
+        raise ValueError(error)
+    checked: set[str] = set()
+
+    def check_first_key(key: bytes) -> str:
+        """Make up for the checks of the start, since a task sees only its own partition."""
+        if (spelling := spelling_of(key_text(key))) in checked:
+            return ""
+        with _hasty(clients) as readers:
+            later = _sample(readers, topic)
+            keys = [key, *(one.key for one in later if one.key)]
+            if has_two_spellings(keys) and not _is_respelled_safely(later):
+                return error
+            if not joins_match(readers):
+                return _NO_MATCH.format(topic)
+            checked.add(spelling)
+        return ""
+
+    watch = {"needs_one_spelling": True, "spelling_error": error}
+    first = {"example_key": keys[0] if keys else b"", "check_first_key": check_first_key}
+    return replace(source, options={**source.options, **watch, **first})
+
+
+def _is_respelled_safely(sample: Sequence[Record]) -> bool:
+    """When pabal's sources and programs respell a key, they delete the old spelling."""
+    return bool(sample) and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample)
+
+
+@contextmanager
+def _hasty(clients: Clients) -> Iterator[Clients]:
+    """Give clients for a look that the next start repeats. An error just ends the block."""
+    settings = {**clients.given, "default_api_timeout_ms": _TIMEOUT_MS}
+    with suppress(errors.PabalError, TimeoutError), Clients(clients.servers, settings) as readers:
+        yield readers
 
 
 def _sample(clients: Clients, topic: str) -> list[Record]:

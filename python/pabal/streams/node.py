@@ -62,6 +62,9 @@ class Node:
     step: Step
     rows: RowType
     format: Format
+    # The right side's copies of the columns that a join of tables has compared, such as
+    # "shop_right". Results lack them, but programs of format 8 write them, and may name them.
+    copies: frozenset[str] = frozenset()
 
     @property
     def names(self) -> list[str]:
@@ -90,11 +93,13 @@ class Node:
         if rows is not None:
             return Node(self.program, step, rows, rows.format)
         schema = step.shape.schema
+        copies = self.copies.union(*(node.copies for node in others)).intersection(step.names)
         if kind in _KEEP_TYPE and schema == self.step.shape.schema:
-            return Node(self.program, step, self.rows, self.format)
+            return Node(self.program, step, self.rows, self.format, copies)
         is_one_value = [field.name for field in schema] == ["value"]
         rows = untyped(schema, self.rows.applied.union(*(node.rows.applied for node in others)))
-        return Node(self.program, step, rows, self.format if is_one_value else "json")
+        copies = frozenset() if kind == "aggregate" else copies
+        return Node(self.program, step, rows, self.format if is_one_value else "json", copies)
 
     def select(self, verb: str, columns: Columns, *, keeps_others: bool = False) -> Node:
         """Add a step that computes columns."""
@@ -108,6 +113,18 @@ class Node:
     def with_joined_key(self) -> Node:
         """Return these rows for a step that goes by their key; see full_joins.py."""
         return replace(self, step=self.program._steps.with_joined_key(self.step))
+
+    def without_copies(self) -> Node:
+        """Return these rows as a result has them."""
+        kept = [name for name in self.names if name not in self.copies]
+        return self.select("select", key_of(kept)) if self.copies else self
+
+    def ending(self, make: Callable[[Node], Node]) -> Node:
+        """Keep the sink or the table that ``make`` adds to these rows."""
+        end = make(self).keep()
+        if self.copies:
+            self.program._steps.without_copies[end.step] = make(self.without_copies()).step
+        return end
 
     def keep(self) -> Node:
         """Keep the step in the program, even if no other step reads it."""

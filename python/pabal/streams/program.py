@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
-from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
@@ -21,7 +20,7 @@ from pabal.streams import description, drawing
 from pabal.streams.catalog import Catalog, ClusterCatalog
 from pabal.streams.collations import check_comparisons
 from pabal.streams.destinations import with_existing_topics
-from pabal.streams.digests import digests_of
+from pabal.streams.digests import digests_of, outlines_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
 from pabal.streams.flow import HISTORY, stored
@@ -31,7 +30,7 @@ from pabal.streams.functions.worker_guard import refuse_in_worker
 from pabal.streams.joined_keys import with_joined_keys
 from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
-from pabal.streams.live.earlier_joins import with_earlier_joins
+from pabal.streams.live.earlier_formats import in_format
 from pabal.streams.live.edits import Defined, Edit
 from pabal.streams.live.output_keys import OutputKeys
 from pabal.streams.live.program_topic import FORMAT, ProgramTopic
@@ -42,8 +41,8 @@ from pabal.streams.offline import applying
 from pabal.streams.ratios import with_null_ratios
 from pabal.streams.settings import checked_settings, merged_settings
 from pabal.streams.sources import Key, Reading
-from pabal.streams.state_names import new_names, with_distinct_names
-from pabal.streams.steps import Ordered, Step, Steps
+from pabal.streams.state_names import with_distinct_names
+from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
 from pabal.streams.used_columns import used_columns
@@ -426,26 +425,16 @@ class Streams:
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
         listing = ProgramTopic(clients, self.id, set(clients.admin.list_topics()))
-        define = partial(self._defined_by, clients, listing, failures)
-        return with_earlier_joins(self._steps, listing, clients, define)
-
-    def _defined_by(
-        self,
-        clients: Clients,
-        listing: ProgramTopic,
-        failures: FailureHandler | None,
-        written: Ordered,
-    ) -> Defined:
-        steps = with_distinct_names(written, self.id)
-        failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients)
+        steps = with_distinct_names(in_format(self._steps, listing.format, clients), self.id)
+        failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients, steps)
         outputs = OutputKeys(clients, listing)
         plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs)
         if listing.format >= FORMAT:  # Programs of earlier releases go on as they were.
             check_comparisons(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
-        names = new_names(written, steps)
-        return Defined(plan, digests_of(steps), [], inferred, outputs.spellings, names)
+        digests = [*steps.values()], digests_of(steps), outlines_of(steps)
+        return Defined(plan, *digests, inferred, outputs.spellings, outputs.partitioners)
 
     def _source(
         self,
@@ -514,4 +503,7 @@ def preparation_of(program: Streams, clients: Clients) -> Preparation:
     """Return what a start on this cluster would create and change."""
     defined = program._defined(clients)
     listing = ProgramTopic(clients, program.id, set(clients.admin.list_topics()))
-    return Preparation(clients, defined.plan, Edit(clients, defined, listing).stores)
+    edit = Edit(clients, defined, listing)
+    preparation = Preparation(clients, defined.plan, edit.stores)
+    preparation.changes = edit.with_outdated(preparation.changes)
+    return preparation

@@ -63,6 +63,9 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     auto_offset_reset : "earliest"
         Where to start reading a stream without a committed offset: ``"earliest"``, ``"latest"``, or
         ``"none"`` to fail. Its short name is ``since``.
+    keep_results : False
+        Go on with the results so far where an edit cannot be applied to them, so that it applies
+        only to new records. By default such a start is refused.
     compression_type : "none"
         The codec of the records that are written: ``"gzip"``, ``"snappy"``, ``"lz4"`` or
         ``"zstd"``.
@@ -95,6 +98,7 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
         OffsetReset, Setting("choice", "earliest", choices=get_args(OffsetReset))
     ]
     since: OffsetReset
+    keep_results: Annotated[bool, Setting("bool", False)]
     compression_type: Annotated[
         Compression, Setting("choice", "none", choices=get_args(Compression))
     ]

@@ -142,7 +142,6 @@ class Reading:
             **key_options(key, names_key, translation),
             "translation": "all" if is_foreign or self.key_deserializer else which,
             "is_key_declared": self.key is not None or bool(found.key),
-            "needs_plain_keys": False,
             "inferred": self.inferred,
             "unused_times": (),
             "exact_columns": (),

@@ -10,7 +10,7 @@ from pabal import _core
 from pabal.streams.digests import digests_of
 from pabal.streams.steps import Ordered, Step, rebuilt
 
-__all__ = ["new_names", "with_distinct_names"]
+__all__ = ["with_distinct_names"]
 
 _HAVE_STATE = ("aggregate", "explode", "join_tables", "join_foreign")
 _LONGEST = 200  # With the program's id. The rest of a topic's 249 letters is for suffixes.
@@ -49,8 +49,3 @@ def with_distinct_names(steps: Ordered, program_id: str) -> Ordered:
         return step
 
     return rebuilt(steps, named)
-
-
-def new_names(written: Ordered, named: Ordered) -> list[str]:
-    """Return the names that `with_distinct_names` has given."""
-    return [new.name for old, new in zip(written, named, strict=True) if old.name != new.name]

@@ -57,13 +57,6 @@ def rebuilt(steps: Ordered, make: Callable[[Step, tuple[Step, ...]], Step]) -> O
     return dict(zip(made, steps.values(), strict=True))
 
 
-class EarlierJoin(NamedTuple):
-    """The join by a key that earlier releases made in the place of a join by columns."""
-
-    step: Step
-    may_mean_key: bool  # As in `staff.join(staff, on="boss")`, and in a full join of two keys.
-
-
 class _End(NamedTuple):
     """A step that has an effect of its own: a sink, a named table or a `peek`."""
 
@@ -82,7 +75,8 @@ class Steps:
     def __init__(self) -> None:
         self._ends: list[_End] = []
         self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
-        self.earlier_joins: WeakKeyDictionary[Step, EarlierJoin] = WeakKeyDictionary()
+        # For an end whose rows have `Node.copies`, the one that takes its place.
+        self.without_copies: WeakKeyDictionary[Step, Step] = WeakKeyDictionary()
         self._keyed: WeakKeyDictionary[Step, Step] = WeakKeyDictionary()
 
     def add(self, step: Step) -> Step:
@@ -96,7 +90,6 @@ class Steps:
     def add_keyed_join(self, step: Step, by_key: Step) -> None:
         """Note the version of a join in which full joins pair their groups of nulls."""
         self._keyed[step] = by_key
-        self.earlier_joins[step] = EarlierJoin(by_key, may_mean_key=True)
 
     def with_joined_key(self, step: Step) -> Step:
         """Return a table whose full join keeps the key of its sides, for a step that needs it."""
@@ -127,6 +120,9 @@ class Steps:
 
     def ordered(self, *ends: Step, replaced: Mapping[Step, Step] | None = None) -> Ordered:
         """Return the steps that ``ends`` need, by default all, with the indexes of their inputs."""
+        if replaced is None and self.without_copies:
+            read = {one for step in self.ordered(*ends, replaced={}) for one in step.inputs}
+            replaced = {old: new for old, new in self.without_copies.items() if old not in read}
         tables = {end.step.name: end.step for end in self._ends if end.step.kind == "table"}
         inputs: dict[Step, list[int]] = {}
         indexes: dict[Step, int] = {}

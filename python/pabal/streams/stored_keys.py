@@ -45,15 +45,6 @@ def had_digits(keys: Iterable[Schema], earlier: Sequence[str] | None) -> bool:
     return ("text", "decimal") in _pairs(earlier, spellings(keys))
 
 
-def warnings(keys: Iterable[Schema]) -> tuple[str, ...]:
-    """Say what it means for these keys that their decimals keep their digits."""
-    names = {name: None for key in keys for name, one in _parts(key) if one == "decimal"}
-    return tuple(
-        f"the key {name} is still compared as a text, so 9.5 and 9.50 differ until a reset"
-        for name in names
-    )
-
-
 def as_texts(schema: Schema) -> Schema:
     """Return a schema with texts in the place of decimals."""
     return tuple(

@@ -210,14 +210,14 @@ class Table(Flow[T]):
         >>> shop.apply(prices=[3, 9, 5], key={"prices": "value"})["highest"]
         [9, 5]
         """
-        rows = struct(self.columns).top_k_by(by, k, reverse=reverse)
+        rows = struct(self._node.names).top_k_by(by, k, reverse=reverse)
         return Table(table_steps.ranked(self._node, rows, name))
 
     def bottom_k(
         self, k: int, *, by: By, reverse: bool | Sequence[bool] = False, name: str | None = None
     ) -> Table[T]:
         """Keep the ``k`` rows that are smallest in ``by``, like `top_k`."""
-        rows = struct(self.columns).bottom_k_by(by, k, reverse=reverse)
+        rows = struct(self._node.names).bottom_k_by(by, k, reverse=reverse)
         return Table(table_steps.ranked(self._node, rows, name))
 
     def to_stream(self) -> Stream[T]:

@@ -64,8 +64,9 @@ def test_a_class_that_asks_for_a_time_gets_one(name, text, expected):
 
 
 @pytest.mark.parametrize("mark", ["true", True])
-def test_a_table_keeps_the_soft_deletes_of_an_application(mark):
-    assert table_after(int, json.dumps({"v": 1, "__deleted": mark}).encode())["1"] == {"v": 1}
+def test_a_table_stops_at_a_mark_that_may_be_of_an_application(mark):
+    with pytest.raises(pabal.errors.PabalError, match="read that column"):
+        table_after(int, json.dumps({"v": 1, "__deleted": mark}).encode())
 
 
 @pytest.mark.parametrize("mark", ["false", False])

@@ -48,6 +48,14 @@ def pandas_frame(frame: _core.Frame) -> object:
     return numpy_frame(_arrow_table(frame))
 
 
+def _in_order(table: Any, count: int) -> object:
+    """Undo the sorting of a pandas frame, whose index still says which row each result is of."""
+    is_pandas = library_of(type(table)) == "pandas"
+    if is_pandas and table.index.dtype.kind == "i" and not table.index.is_monotonic_increasing:
+        return table.sort_index() if sorted(table.index) == [*range(count)] else table
+    return table
+
+
 class _OtherColumnsError(Exception):
     """The function does not fit the program, so smaller batches would not help."""
 
@@ -83,7 +91,7 @@ class BatchRunner:
         """Call the function, and return None if the batch has to be halved."""
         count = len(frame)
         try:
-            values = self._values(self.function(self.make_table(frame)))
+            values = self._values(_in_order(self.function(self.make_table(frame)), count))
         except _OtherColumnsError as error:
             reason = failure(0, TypeError(*error.args))
             return Outcome(None, [], [reason._replace(row=row) for row in range(count)])

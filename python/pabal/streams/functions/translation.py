@@ -8,7 +8,6 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from pabal import _core
-from pabal._base.notices import log_once
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.decoding import CONNECTOR_HEADER, DELETED, decode
@@ -16,7 +15,7 @@ from pabal.rows.json_values import to_json, to_text
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
-from pabal.streams.functions.calls import Runner
+from pabal.streams.functions.calls import ChangedTableError, Runner
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
 from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.functions.known_columns import KnownColumns
@@ -112,8 +111,8 @@ class Translation:
         return known.followed(message, context.partition or 0, context.offset or 0)
 
     def _is_marked_delete(self, stored: bytes | None, headers: changes.Headers) -> bool:
-        """A table whose class lacks the mark could not tell a deleted row from the others."""
-        if DELETED in (self.class_fields or ()):
+        """A program that does not read the mark could not tell a deleted row from the others."""
+        if DELETED in (self.class_fields or self.used):
             return False
         change = decode(None, *self._translator.json_value(stored, headers))
         mark = (change.row or {}).get(DELETED)
@@ -121,11 +120,9 @@ class Translation:
             return False
         # An application may mark its own soft deletes in the same way.
         has_header = CONNECTOR_HEADER in dict(headers)
-        is_from_debezium = has_header or (change.had_schema and mark == "true")
-        if is_from_debezium and self.class_fields is not None:
+        if has_header or (change.had_schema and mark == "true"):
             return True
-        log_once(
-            f"the table of {self.topic} keeps the rows that are marked in {DELETED}: "
-            "to drop them, read that column and filter by it"
+        raise ChangedTableError(
+            f"a row of {self.topic} is marked in {DELETED}, by Debezium or by an application: "
+            "read that column, and filter by it if the row is deleted"
         )
-        return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,24 +12,30 @@ from pabal import _core
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.rows import changes
 from pabal.rows.topic_spelling import Spelling
+from pabal.streams.changes import StateChange
+from pabal.streams.digests import Outline
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic, Version
+from pabal.streams.live.topic_limits import missed_deletions
 from pabal.streams.sources import Inferred
 
 __all__ = ["Branch", "Defined", "Edit"]
 
+_PYTHON = "{}.{}".format(*sys.version_info)
+_KEEP_ROWS = ("table", "aggregate", "over", "unique", "process", "join_streams")
+
 
 @dataclass(frozen=True)
 class Defined:
-    """A plan, with the digest of each step of its program, and the warnings for its start."""
+    """A plan, with the digests of each step of its program, and what its start has to list."""
 
     plan: _core.Plan
+    inputs: Sequence[Sequence[int]]  # Of each step.
     digests: Sequence[str]
-    warnings: Sequence[str]
+    outlines: Sequence[Outline]
     inferred: Mapping[str, Inferred]  # By topic.
     spellings: Mapping[str, Spelling]  # See `output_keys`.
-    new_names: Sequence[str] = ()  # See `state_names`.
-    joins_by_key: Sequence[str] = ()  # See `earlier_joins`.
+    partitioners: Mapping[str, str]
 
 
 class Branch:
@@ -37,7 +44,7 @@ class Branch:
     def __init__(self, defined: Defined, nodes: Sequence[_core.PlanNode]) -> None:
         plan = defined.plan
         topics, stores = plan.topics, plan.stores
-        self._nodes = nodes
+        self._nodes, self._defined = nodes, defined
         own = [stores[node.store] for node in nodes if node.store is not None]
 
         def topics_of(*kinds: str) -> list[str]:
@@ -60,6 +67,12 @@ class Branch:
             defined.digests[node.written]: node.label
             for node in nodes
             if node.written is not None and _is_stored_result(node)
+        }
+        # By store or label, the outlines of the rows that outlast a start.
+        self.outlines = {
+            node.label if node.store is None else stores[node.store].name: outline
+            for node in nodes
+            if (outline := _lasting(defined, node))
         }
 
     def obstacle(self, clients: Clients) -> str | None:
@@ -87,6 +100,24 @@ class Branch:
             return []  # It starts from the beginning anyway.
         return [label for digest, label in self.results.items() if digest not in earlier.results]
 
+    def edited(self, listing: ProgramTopic) -> set[str]:
+        """Return those of the `outlines` that the version that ran last did not have."""
+        if (earlier := listing.version) and earlier.outlines is not None:
+            listed, has_code = {*earlier.outlines}, earlier.python == _PYTHON
+            own = self.outlines.items()
+            return {
+                n for n, one in own if (one.digest if has_code else one.without_code) not in listed
+            }
+        # Up to format 8, there are only digests, which also change when a topic gains a column.
+        now, before = self._defined.inferred, listing.inferred
+        has_grown = any(now[topic] != before[topic] for topic in now.keys() & before.keys())
+        if not has_grown and self.changed_results(listing):
+            return {*self.outlines}
+        stores = self._defined.plan.stores
+        keeping = (one for one in self._nodes if one.kind in _KEEP_ROWS and one.written is not None)
+        names = {stores[node.store].name for node in keeping if node.store is not None}
+        return names - {store.name for store in listing.stores}
+
 
 class Edit:
     """How a program differs from the version that ran last. It changes nothing.
@@ -97,46 +128,69 @@ class Edit:
         All branches of the program.
     recomputed : list of Branch
         The changed branches that start over.
-    warnings : list of str
-        What the results of the other changed branches cover.
+    outdated : list of Branch
+        Those of them whose results would otherwise be wrong.
     """
 
     def __init__(self, clients: Clients, defined: Defined, listing: ProgramTopic) -> None:
         self.branches = [Branch(defined, nodes) for nodes in _connected(defined.plan)]
         self.recomputed: list[Branch] = []
-        self.warnings: list[str] = []
+        self.outdated: list[Branch] = []
+        self._conflicts: dict[str, str] = {}  # By store, for the branches that cannot start over.
+        offsets = {} if listing.is_new else clients.admin.list_group_offsets(defined.plan.id)
+        read = {at.topic for at, offset in offsets.items() if offset} - {*listing.topics}
+        missed = missed_deletions(clients, defined.plan) if read else set()
         for branch in self.branches:
-            changed = branch.changed_results(listing)
-            if not changed or not all(map(clients.has_topic, branch.sources)):
+            causes = dict(_causes(branch, listing, read, missed))
+            is_due = causes or branch.changed_results(listing)
+            if not is_due or not all(map(clients.has_topic, branch.sources)):
                 continue
             if (obstacle := branch.obstacle(clients)) is None:
                 self.recomputed.append(branch)
-            elif listing.stores:
-                unlisted = branch.stores.keys() - {store.name for store in listing.stores}
-                for name in defined.new_names:
-                    if any(store.startswith(name) for store in unlisted):
-                        raise ValueError(
-                            f"the state {name} would start empty, and cannot be computed again, "
-                            f"because {obstacle}; give the new or changed step another name="
-                        )
-                self.warnings.append(
-                    f"the steps before {', '.join(changed)} are new or have changed, which applies "
-                    f"only to records from now on, because {obstacle}; `pabal streams reset` "
-                    "computes all results from the records that the sources still have"
-                )
+                self.outdated += [branch] * bool(causes)
+            elif not clients.settings["keep_results"]:
+                reason = f"A start does not compute them again, because {obstacle}"
+                self._conflicts |= {name: f"{cause}. {reason}" for name, cause in causes.items()}
+
+    def with_outdated(self, changes: Sequence[StateChange]) -> list[StateChange]:
+        """Return the changes of the stores, with those that an edit has outdated."""
+        found = {one.store: one for one in changes}
+        for name, conflict in self._conflicts.items():
+            if name not in found or found[name].kind != "incompatible":
+                found[name] = StateChange(name, "outdated", conflict=conflict)
+        return list(found.values())
 
     def version(self, *, is_recomputed: bool) -> Version:
         """Return what to list. Until they are recomputed, changed branches match no version."""
         right = [one for one in self.branches if is_recomputed or one not in self.recomputed]
+        kept = [one for one in self.branches if is_recomputed or one not in self.outdated]
+        outlines = [outline for branch in kept for outline in branch.outlines.values()]
         return Version(
             sorted(digest for branch in right for digest in branch.results),
             sorted(topic for branch in self.branches for topic in branch.sources),
+            sorted({digest for one in outlines for digest in (one.digest, one.without_code)}),
+            _PYTHON,
         )
 
     @property
     def stores(self) -> set[str]:
         """The stores that start over."""
         return {name for branch in self.recomputed for name in branch.stores}
+
+
+def _causes(
+    branch: Branch, listing: ProgramTopic, read: set[str], missed: set[str]
+) -> Iterator[tuple[str, str]]:
+    """Yield each store or result that lacks what its steps make of the topics that were read."""
+    edited, stores = branch.edited(listing), {store.name for store in listing.stores}
+    for name, outline in branch.outlines.items():
+        if name in edited and (outline.sources & read or (read and name in stores)):
+            yield name, "the steps that lead to them are new or have changed"
+        for topic in outline.sources & missed:
+            yield (
+                name,
+                f"{topic} was not read within its delete.retention.ms, and may lack deletions",
+            )
 
 
 def _loss_in(clients: Clients, topic: str) -> str | None:
@@ -161,6 +215,18 @@ def _loss_in(clients: Clients, topic: str) -> str | None:
             if changes.UNCHANGED in headers and "compact" in (settings.get("cleanup.policy") or ""):
                 return f"compaction may have removed values that updates in {topic} leave out"
     return None
+
+
+def _lasting(defined: Defined, node: _core.PlanNode) -> Outline | None:
+    """Return the outline of the rows that a step of the user stores, or writes as a table."""
+    if node.written is None:
+        return None
+    if node.kind == "join_table":  # Its own rows only wait.
+        return defined.outlines[defined.inputs[node.written][1]]
+    is_lasting = node.kind in (*_KEEP_ROWS, "join_tables", "join_foreign") or _is_stored_result(
+        node
+    )
+    return defined.outlines[node.written] if is_lasting else None
 
 
 def _is_stored_result(node: _core.PlanNode) -> bool:

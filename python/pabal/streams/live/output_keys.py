@@ -1,4 +1,4 @@
-"""Lets the outputs of a new program follow the spelling of the keys that their topics have."""
+"""Lets the outputs of a new program spell and place keys as their topics have them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from dataclasses import replace
 from typing import Any
 
 from pabal import _core
-from pabal.rows.followed_keys import topic_spelling
+from pabal._client.partitioners import key_partitioner
+from pabal.rows.followed_keys import topic_partitioner, topic_spelling
 from pabal.rows.topic_spelling import Spelling
 from pabal.streams.functions.stateless import key_serializer_call
 from pabal.streams.live.clients import Clients
@@ -18,17 +19,25 @@ _OTHER_KIND = {"integer": str, "text": int}
 
 
 class OutputKeys:
-    """The ``spellings``, by topic, that a program follows in place of its own."""
+    """The ``spellings`` and ``partitioners``, by topic, that a program follows."""
 
     def __init__(self, clients: Clients, listing: ProgramTopic) -> None:
         self._clients = clients
         self._is_new = listing.is_new
         self.spellings = listing.spellings
+        self.partitioners = listing.partitioners
 
     def followed(self, step: Step) -> Step:
-        """Return a step as it is, but a sink with the function that spells its topic's keys."""
-        if step.kind != "sink" or step.call or not (topic := step.options["topic"]):
+        """Return a step as it is, but a sink with the spelling and the hash of its topic's keys."""
+        if step.kind != "sink" or not (topic := step.options["topic"]):
             return step
+        if self._is_new and (found := topic_partitioner(self._clients, topic)):
+            self.partitioners[topic] = found
+        if name := self.partitioners.get(topic):
+            step = replace(step, options={**step.options, "partitioner": key_partitioner(name)})
+        return step if step.call else self._spelled(step, topic)
+
+    def _spelled(self, step: Step, topic: str) -> Step:
         shape = step.inputs[0].shape
         if not shape.key or any(field.type.kind == "bytes" for field in shape.key):
             return step

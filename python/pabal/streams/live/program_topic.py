@@ -3,10 +3,10 @@
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
-inferred for a source. ``format`` has the number of the program's format.
-``joins`` serves `earlier_joins`, and ``caller/DIGEST`` serves `callers`.
-All this is in the first partition; the second one is the program's `commit_log`. Its `LISTED` has
-these keys, since links need them too.
+inferred for a source. ``format`` serves `earlier_formats`, ``spelling/TOPIC`` and
+``partitioner/TOPIC`` serve `output_keys`, and ``caller/DIGEST`` serves `callers`. All this is in
+the first partition; the second one is the program's `commit_log`. Its `LISTED` has these keys,
+since links need them too.
 """
 
 from __future__ import annotations
@@ -40,6 +40,9 @@ class Version(NamedTuple):
 
     results: list[str]  # The digests of its tables and aggregates.
     sources: list[str]
+    # The digests of its `Outline`s, and the version of Python that made them. Format 8 has none.
+    outlines: list[str] | None = None
+    python: str = ""
 
 
 class Output(NamedTuple):
@@ -97,12 +100,12 @@ class ProgramTopic:
     def version(self) -> Version | None:
         """The version that ran last, unless its release did not list it."""
         entry = self._entries.get("version")
-        return Version(entry["results"], entry["sources"]) if entry else None
+        return Version(**{one: entry[one] for one in entry.keys() & Version._fields}) if entry else None
 
     @property
-    def joins_by_key(self) -> list[str] | None:
-        """See `earlier_joins`. None if only earlier releases have run the program."""
-        return (self._entries.get("joins") or {}).get("by_key")
+    def sources(self) -> list[str]:
+        """The topics that this version has read."""
+        return self.version.sources if self.version else []
 
     @property
     def is_new(self) -> bool:
@@ -113,6 +116,11 @@ class ProgramTopic:
     def spellings(self) -> dict[str, Spelling]:
         """See `output_keys`."""
         return {topic: restored_spelling(one) for topic, one in self._listed("spelling").items()}
+
+    @property
+    def partitioners(self) -> dict[str, str]:
+        """See `output_keys`."""
+        return {topic: one["name"] for topic, one in self._listed("partitioner").items()}
 
     @property
     def outputs(self) -> dict[str, Output]:
@@ -144,9 +152,10 @@ class ProgramTopic:
         }
         self._write(entries, self._clients.timeout)
 
-    def set_spellings(self, spellings: Mapping[str, Spelling]) -> None:
-        """List the spellings of keys that some outputs follow."""
+    def set_followed(self, spellings: Mapping[str, Spelling], hashes: Mapping[str, str]) -> None:
+        """List the spellings of keys and the partitioners that some outputs follow."""
         entries = {f"spelling/{topic}": stored_spelling(one) for topic, one in spellings.items()}
+        entries |= {f"partitioner/{topic}": {"name": name} for topic, name in hashes.items()}
         self._write(entries, self._clients.timeout)
 
     def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:
@@ -157,10 +166,6 @@ class ProgramTopic:
         }
         entries |= {"version": version._asdict()} if version else {}
         self._write(entries, self._clients.timeout)
-
-    def set_joins_by_key(self, names: Sequence[str]) -> None:
-        """List the joins that go on as an earlier release has made them."""
-        self._write({"joins": {"by_key": list(names)}}, self._clients.timeout)
 
     def set_claim(self, name: str, at: float | None) -> None:
         """Make or renew a claim, or with None withdraw it."""
@@ -174,8 +179,7 @@ class ProgramTopic:
         """List the stores and the internal topics of a plan."""
         stores = {f"store/{store.name}": _entry(store) for store in described}
         topics = {f"topic/{one.name}": {"kind": one.kind} for one in internal_topics(plan)}
-        joins = {"joins": {"by_key": self.joins_by_key or []}}
-        self._write({**joins, **stores, **topics}, self._clients.timeout)
+        self._write({**stores, **topics}, self._clients.timeout)
 
     def set_instance(self, name: str, url: str | None, timeout: float) -> None:
         """List an instance, or with None remove it."""

@@ -21,7 +21,7 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line
-from pabal.streams.changes import require_compatible
+from pabal.streams.changes import IncompatibleProgramError, require_compatible
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.edits import Branch, Defined, Edit
 from pabal.streams.live.program_topic import Output, ProgramTopic
@@ -67,28 +67,26 @@ class Recomputation:
         self._look()
 
     def carry_out(self, stop_earlier: Callable[[], None], run_to_end: RunToEnd) -> None:
-        """Compute the changed branches again, unless other instances are running."""
-        if self._defined.joins_by_key:
-            self._listing.set_joins_by_key(self._defined.joins_by_key)
-        if not self._is_due() and not self._live_claims():
+        """Compute the changed branches again, or raise an `IncompatibleProgramError`."""
+        is_due = self._is_due() or self._live_claims()
+        if is_due or self._edit.with_outdated([]):
+            # Nothing is deleted for a program that cannot start.
+            preparation = Preparation(self._clients, self._defined.plan, self._edit.stores)
+            require_compatible(self._edit.with_outdated(preparation.changes))
+        if not is_due:
             return
-        # Nothing is deleted for a program that cannot start.
-        require_compatible(
-            Preparation(self._clients, self._defined.plan, self._edit.stores).changes
-        )
         stop_earlier()
         with self._alone():
             if not self._is_due():
                 return
             remove_killed_instances(self._clients, self._id)
             if members := self._clients.member_count(self._id):
+                if self._edit.outdated:  # Otherwise only its topics or Python have changed.
+                    self._refuse(
+                        f"{self._id} cannot compute its tables again beside "
+                        f"{counted(members, 'other instance')}. Stop all instances first"
+                    )
                 self._is_put_off = True
-                _log.warning(
-                    "%s has changed, but its tables are not computed again while %s running, so "
-                    "the change applies only to new rows; stop them all, and start it again",
-                    self._id,
-                    f"{counted(members, 'other instance')} {'is' if members == 1 else 'are'}",
-                )
                 return
             self._empty_rekeyed_outputs()
             self._forget()  # Invariant: report-equal-or-said.
@@ -106,12 +104,16 @@ class Recomputation:
         }
 
     def record(self, outputs: dict[str, Output]) -> None:
-        """List the version that has started, and say what its results cover."""
-        for warning in (*self._defined.warnings, *self._edit.warnings):
-            _log.warning("%s: %s", self._id, warning)
+        """List the version that has started."""
         self._listing.set_inferred(self._defined.inferred)
-        self._listing.set_spellings(self._defined.spellings)
+        self._listing.set_followed(self._defined.spellings, self._defined.partitioners)
         self._listing.set_version(self._edit.version(is_recomputed=not self._is_put_off), outputs)
+
+    def _refuse(self, message: str) -> None:
+        if not self._clients.settings["keep_results"]:
+            raise IncompatibleProgramError(
+                f"{message}, or start with keep_results=True to go on with the results so far"
+            )
 
     def _look(self) -> None:
         self._listing = ProgramTopic(self._clients, self._id, {*self._clients.admin.list_topics()})
@@ -160,7 +162,7 @@ class Recomputation:
                 if output.key is not None:
                     # If the start is killed and the edit is undone, the rows have to come back.
                     self._listing.set_version(self._edit.version(is_recomputed=False), {})
-                    self._sweep_or_warn(topic, output._replace(stale_before=self._ends(topic)))
+                    self._sweep_or_refuse(topic, output._replace(stale_before=self._ends(topic)))
                 self._listing.set_version(None, {topic: output._replace(key=key)})
 
     def _forget(self) -> None:
@@ -198,15 +200,17 @@ class Recomputation:
 
     def _delete_stale_rows(self) -> None:
         for topic, output in self._unswept().items():
-            self._sweep_or_warn(topic, output)
+            self._sweep_or_refuse(topic, output)
             self._listing.set_version(None, {topic: output._replace(stale_before=())})
 
-    def _sweep_or_warn(self, topic: str, output: Output) -> None:
+    def _sweep_or_refuse(self, topic: str, output: Output) -> None:
         try:
             self._sweep(topic, output)
         except errors.TopicAuthorizationFailedError:
-            message = "%s may not read %s, so rows that it no longer computes stay there"
-            _log.warning(message, self._id, topic)
+            self._refuse(
+                f"{self._id} has to read {topic} to delete the rows that it no longer computes. "
+                "Allow that"
+            )
 
     def _sweep(self, topic: str, output: Output) -> None:
         with progress_line() as show:
@@ -219,21 +223,20 @@ class Recomputation:
             with contextlib.closing(stale):
                 if not (first := next(stale, None)):
                     return
-                rows = itertools.chain([first], stale)
-                may_delete = output.is_own and not self._is_shared(topic)
-                if may_delete:
-                    count = write_deletions(self._clients, rows)
-                else:
-                    count = sum(len(one.keys) for bucket in rows for one in bucket)
-        amount = counted(count, "row", commas=True)
-        if may_delete:
-            _log.info("%s has deleted %s from %s", self._id, amount, topic)
-        else:
-            _log.warning(
-                "%s has %s that %s does not compute, such as the key %r; they stay, because "
-                "another writer may have written them",
-                *(topic, amount, self._id, first[0].keys[0]),
-            )
+                if output.is_own and not self._is_shared(topic):
+                    count = write_deletions(self._clients, itertools.chain([first], stale))
+                    _log.info(
+                        "%s has deleted %s from %s",
+                        self._id,
+                        counted(count, "row", commas=True),
+                        topic,
+                    )
+                    return
+        self._refuse(
+            f"{topic} has rows that {self._id} does not compute, such as the key "
+            f"{first[0].keys[0]!r}, and another writer may have written them. To remove them, run "
+            f"`pabal topic clear {topic}` and `pabal streams reset`"
+        )
 
     def _is_shared(self, topic: str) -> bool:
         existing = {*self._clients.admin.list_topics()}

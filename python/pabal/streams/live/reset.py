@@ -81,7 +81,7 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
         # So that the next start deletes the rows of these outputs that it does not compute again.
         creation.create(clients, listing.name, PARTITIONS, TOPIC_CONFIG)
         anew = ProgramTopic(clients, plan.id, set())
-        anew.set_spellings(listing.spellings)
+        anew.set_followed(listing.spellings, listing.partitioners)
         anew.set_version(Version([], version.sources), outputs)
     return found
 

@@ -139,9 +139,6 @@ class Running(Connected):
         preparation = Preparation(clients, self._plan)
         require_compatible(preparation.changes)
         self.changes: list[StateChange] = preparation.changes
-        for change in self.changes:
-            for warning in change.warnings:
-                _log.warning("%s: in the state %s, %s", self.id, change.store, warning)
         self._place = _place_of(clients, self.id)
         _stop_instance_at(self._place)
 
@@ -152,12 +149,10 @@ class Running(Connected):
         security = stack.enter_context(
             contextlib.closing(ClientSecurity(clients.servers, clients.given))
         )
-        retentions = topic_limits.tombstone_retentions(clients, self._plan)
-        topic_limits.warn_of_missed_deletions(clients, self._plan, retentions)
         options = clients.settings | {
             "credentials": security.credentials,
             "delete_retention_ms": DELETE_RETENTION_MS,
-            "tombstone_retentions": retentions,
+            "tombstone_retentions": topic_limits.tombstone_retentions(clients, self._plan),
             "record_limits": topic_limits.record_limits(clients, self._plan),
             "history": topic_limits.history(clients, self._plan),
             "commit_log": commit_log,

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-import logging
 import re
-from collections.abc import Mapping
-from itertools import islice, pairwise
 
 from pabal import _core, _requests
 from pabal._base.arguments import LOG_START
@@ -18,12 +15,10 @@ from pabal.internal_topics import creation
 from pabal.streams.live.clients import Clients
 
 _BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.
-_SAMPLED_RECORDS = 1000
+_SAMPLED_BYTES = 1 << 20
 _SETTINGS = ("cleanup.policy", "delete.retention.ms", "max.message.bytes", "pabal.link.epoch")
 # In a task's checkpoint: the wall time at which it last read a record. See stages/source.cc.
 _READ_AT = re.compile(r"[0-9a-f]{8}:-?\d+:(\d+);")
-
-_log = logging.getLogger("pabal.streams")
 
 
 def record_limits(clients: Clients, plan: _core.Plan) -> dict[int, int]:
@@ -79,34 +74,32 @@ def history(clients: Clients, plan: _core.Plan) -> str:
     return hashlib.sha256(repr((clients.cluster_id, epochs, leaps)).encode()).hexdigest()
 
 
-def warn_of_missed_deletions(
-    clients: Clients, plan: _core.Plan, retentions: Mapping[int, int]
-) -> None:
-    """Warn if compaction has cleaned records that a table had not read for longer than that."""
-    by_name = {plan.topics[index].name: retention for index, retention in retentions.items()}
-    if not by_name:
-        return
+def missed_deletions(clients: Clients, plan: _core.Plan) -> set[str]:
+    """Return the topics of tables in which compaction may have removed unread tombstones."""
+    retentions = {plan.topics[i].name: ms for i, ms in tombstone_retentions(clients, plan).items()}
+    missed: set[str] = set()
+    if not retentions:
+        return missed
     offsets = clients.admin.list_group_offsets(plan.id)
     with clients.consumer(group_id=plan.id, isolation_level="read_uncommitted") as consumer:
-        for partition in (one for one in offsets if one.topic in by_name):
-            if (committed := consumer.committed(partition)) is None or committed.offset == 0:
+        for at in (one for one in offsets if one.topic in retentions):
+            if (committed := consumer.committed(at)) is None:
                 continue
             read_at = _READ_AT.search(committed.metadata or "")
             away_ms = since_1970() * 1000 - (int(read_at[1]) / 1000 if read_at else 0)
-            if away_ms < by_name[partition.topic]:
+            if away_ms < retentions[at.topic]:
                 continue
-            if (end := consumer.end_offsets(partition)[partition]) <= committed.offset + 1:
-                continue
-            unread = {partition: range(committed.offset, end)}
-            records = islice(consumer.read(unread, timeout=clients.timeout), _SAMPLED_RECORDS)
-            found = [committed.offset - 1, *(record.offset for record in records)]
-            if any(after - before > 1 for before, after in pairwise(found)):
-                _log.warning(
-                    "%s: %s-%d was not read for longer than its delete.retention.ms, and has gaps, "
-                    "so its table may keep deleted rows; `pabal streams reset` builds it anew",
-                    plan.id,
-                    *partition,
-                )
+            log = range(consumer.beginning_offsets(at)[at] + 1, consumer.end_offsets(at)[at])
+            if committed.offset in log and _has_gap(clients, at, committed.offset):
+                missed.add(at.topic)
+    return missed
+
+
+def _has_gap(clients: Clients, at: TopicPartition, offset: int) -> bool:
+    """A consumer could not tell the markers of transactions from records that are gone."""
+    batches = _requests.batches.fetch(client_of(clients.admin), at, offset, _SAMPLED_BYTES)
+    found = [one.offset for batch in batches for one in batch.records() if one.offset >= offset]
+    return bool(batches) and len(found) <= batches[-1].last_offset - offset
 
 
 def _config(clients: Clients, topic: str) -> dict[str, str]:

@@ -238,6 +238,8 @@ class TestDriver:
     def upgrade(self, program: Streams) -> list[StateChange]:
         """Go on with another version of the program, and return what became of each store.
 
+        As with ``keep_results=True`` on a cluster, the edit applies only to new records.
+
         Raises
         ------
         IncompatibleProgramError
