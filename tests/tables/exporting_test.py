@@ -1,9 +1,12 @@
 """A saved file has the rows of the topic's frame, or is not written at all."""
 
 from datetime import date
+from decimal import Decimal
 from pathlib import Path
 
 import polars as pl
+import pyarrow as pa
+import pyarrow.csv
 import pytest
 from polars.testing import assert_frame_equal
 
@@ -20,6 +23,24 @@ def test_the_files_and_the_schema_equal_the_frame(wide: pabal.Topic, tmp_path: P
         wide.to_csv(tmp_path / "a.csv", where)
         assert_frame_equal(pl.read_parquet(tmp_path / "a.parquet"), expected)
         assert_frame_equal(pl.read_csv(tmp_path / "a.csv", schema=expected.schema), expected)
+
+
+def test_csv_is_spelled_as_by_arrow(topic, tmp_path):
+    moments = pa.array([-3 * 10**15, 1_720_000_000_000_001, 1_700_000_000_000_000, None])
+    zones = ["UTC", "Asia/Seoul", "America/St_Johns", "Europe/London", None]
+    columns = {f'in "{zone}"': moments.cast(pa.timestamp("us", zone)) for zone in zones}
+    columns |= {
+        "text": ['a "b",\n', "", "녹차", None],
+        "real": [1e-9, 1.0, 0.1 + 0.2, None],
+        "paid": [True, False, None, None],
+        "price": [Decimal("9.50"), None, None, None],
+        "kind": pa.array(["a", None, '"', "a"]).dictionary_encode(),
+        "nothing": [None] * 4,
+    }
+    topic.write(pa.table(columns), partition=0)
+    topic.to_csv(tmp_path / "ours.csv")
+    pyarrow.csv.write_csv(topic.to_arrow(), tmp_path / "theirs.csv")
+    assert (tmp_path / "ours.csv").read_bytes() == (tmp_path / "theirs.csv").read_bytes()
 
 
 def test_categories_and_nulls_are_saved(topic: pabal.Topic, tmp_path: Path) -> None:

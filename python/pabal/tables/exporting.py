@@ -16,10 +16,12 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from pabal._base.libraries import library
-from pabal.rows.arrow_types import pa
+from pabal.rows.arrow_types import pa, pc
 from pabal.tables.frame_reading import FrameReader
 
 Writer = Callable[[Path, Any, Iterable[Any]], None]
+
+_ZONE_MARK = b"\xff"  # No text in UTF-8 has this byte.
 
 
 def export(reader: FrameReader, path: str | PathLike[str], write: Writer) -> None:
@@ -68,15 +70,49 @@ def write_csv(path: Path, schema: Any, tables: Iterable[Any], encoding: str = "u
                 f"CSV cannot hold the column {column.name!r} of type {column.type}: use "
                 "to_parquet(), choose columns=[...], or make a field text with schema={name: str}"
             )
-    csv, encoder = library("pyarrow.csv", "pyarrow"), codecs.getincrementalencoder(encoding)()
+    encoder = codecs.getincrementalencoder(encoding)()
     with pa.output_stream(path) as file:
-        for index, table in enumerate(tables):
-            lines = io.BytesIO()
-            csv.write_csv(table, lines, csv.WriteOptions(include_header=index == 0))
+        for lines in chain([_csv(schema.empty_table(), has_header=True)], map(_lines, tables)):
             try:
-                file.write(encoder.encode(lines.getvalue().decode()))
+                file.write(lines if encoding == "utf-8" else encoder.encode(lines.decode()))
             except UnicodeEncodeError as error:
                 raise ValueError(
                     f"cannot write {error.object[error.start]!r} in {encoding}: use "
                     'encoding="utf-8-sig", which Excel reads too'
                 ) from None
+
+
+def _csv(table: Any, *, has_header: bool = False) -> bytes:
+    csv, lines = library("pyarrow.csv", "pyarrow"), io.BytesIO()
+    csv.write_csv(table, lines, csv.WriteOptions(include_header=has_header))
+    return lines.getvalue()
+
+
+def _lines(table: Any) -> bytes:
+    """Return the rows as CSV.
+
+    Arrow takes fifteen times as long for a time with a zone as for one without, and would quote a
+    text. So the zone gets a cell of its own, which is then joined to the time.
+    """
+    columns, zones = [], set()
+    for column in table.columns:
+        if not (pa.types.is_timestamp(kind := column.type) and kind.tz):
+            columns.append(column)
+            continue
+        local = utc = column.combine_chunks().view(pa.timestamp(kind.unit))
+        if kind.tz != "UTC":
+            local = pc.local_timestamp(column.combine_chunks())
+        shifts = pc.seconds_between(utc, local).dictionary_encode("encode")
+        cells = [_ZONE_MARK + _zone(shift, kind.tz) for shift in shifts.dictionary.to_pylist()]
+        columns += [local, pa.array(cells, pa.binary()).view(pa.string()).take(shifts.indices)]
+        zones.update(cells)
+    lines = _csv(pa.table(columns, [""] * len(columns)))
+    for cell in zones:
+        lines = lines.replace(b',"%b"' % cell, cell.removeprefix(_ZONE_MARK))
+    return lines
+
+
+def _zone(seconds: int | None, name: str) -> bytes:
+    if seconds is None or name == "UTC":
+        return b"" if seconds is None else b"Z"
+    return b"%b%02d%02d" % (b"-" if seconds < 0 else b"+", *divmod(abs(seconds) // 60, 60))
