@@ -1,6 +1,8 @@
-// `_core.CsvBlock`, with which a regular CSV file is read without a Python object for each cell.
+// Reads regular files of CSV and of JSON lines without a Python object for each cell.
 #include <pybind11/stl.h>
 
+#include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -10,6 +12,7 @@
 
 #include "bindings/bind.h"
 #include "columns/csv_block.h"
+#include "columns/json_lines.h"
 
 namespace py = pybind11;
 
@@ -48,6 +51,59 @@ py::list csv_column(const columns::CsvBlock& block, std::size_t column) {
     return cells;
 }
 
+// Returns the objects in lines, and none for a blank one. Returns nothing if it refuses a line.
+std::optional<py::list> json_objects(std::string_view lines, std::vector<std::string> required) {
+    columns::JsonCompactor compactor(std::move(required));
+    py::list objects;
+    while (!lines.empty()) {
+        const std::size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
+        std::string_view line = lines.substr(0, size);
+        lines.remove_prefix(size);
+        while (line.ends_with('\n') || line.ends_with('\r')) line.remove_suffix(1);
+        const auto object = compactor.compact(line);
+        if (!object || line.find('\r') != line.npos) return std::nullopt;  // That ends a line too.
+        if (!object->empty()) objects.append(py::bytes(*object));
+    }
+    return objects;
+}
+
+bool is_text_or_integer(std::string_view json) {
+    const auto is_digit = [](char c) { return c == '-' || (c >= '0' && c <= '9'); };
+    return json.starts_with('"') || std::ranges::all_of(json, is_digit);
+}
+
+// Returns compact objects with only these members, which all must have. With `as_keys`, it returns
+// their `key_bytes` instead, or nothing unless they are texts and integers, or a single null.
+std::optional<py::list> json_members(const py::list& objects,
+                                     const std::vector<std::string>& labels, bool as_keys) {
+    const bool is_bare = as_keys && labels.size() == 1;
+    columns::Arena arena;
+    py::list results;
+    std::string json;
+    for (const py::handle object : objects) {
+        const std::string_view text(py::reinterpret_borrow<py::bytes>(object));
+        std::string_view value;
+        json.clear();
+        for (const std::string& label : labels) {
+            value = columns::member_text(text, label).value_or("");
+            if (value.empty()) throw py::key_error(label);
+            const bool is_null_key = is_bare && value == "null";
+            if (as_keys && !is_null_key && !is_text_or_integer(value)) return std::nullopt;
+            if (!is_bare) json.append(1, json.empty() ? '{' : ',').append(label).append(value);
+        }
+        if (!is_bare) {
+            results.append(py::bytes(json += '}'));
+        } else if (value.starts_with('"')) {
+            const std::string_view content = value.substr(1, value.size() - 2);
+            const bool has_escapes = content.find('\\') != content.npos;
+            results.append(py::bytes(columns::JsonString{content, has_escapes}.text(&arena)));
+        } else {
+            results.append(value == "null" ? py::object(py::none()) : py::bytes(value));
+        }
+    }
+    return results;
+}
+
 }  // namespace
 
 void bind_csv(py::module_& module) {
@@ -61,6 +117,7 @@ void bind_csv(py::module_& module) {
         .value("DATE", CellForm::date)
         .value("TIMESTAMP", CellForm::timestamp)
         .value("TIMESTAMPTZ", CellForm::timestamptz);
+    py::class_<columns::CellRanges>(module, "CellRanges").def(py::init<>());
     py::class_<CsvBlock>(module, "CsvBlock")
         .def_static("split",
                     [](std::string_view text, char delimiter, std::size_t width, bool quotes_all,
@@ -71,7 +128,11 @@ void bind_csv(py::module_& module) {
         .def("cell", &CsvBlock::cell)
         .def("column", &csv_column)
         .def("samples", &CsvBlock::samples)
+        .def("labels", &CsvBlock::labels)
+        .def("rows_with", &CsvBlock::rows_with)
         .def("json", &csv_as_json);
+    module.def("json_objects", &json_objects);
+    module.def("json_members", &json_members);
 }
 
 }  // namespace pabal::bindings

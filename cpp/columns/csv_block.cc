@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
+#include <set>
 #include <unordered_set>
 #include <utility>
 
@@ -10,6 +10,7 @@
 #include "columns/json_syntax.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
+#include "wire/utf8.h"
 
 namespace pabal::columns {
 namespace {
@@ -20,6 +21,7 @@ constexpr std::size_t iso_minute_bytes = 16;
 struct CellShape {
     CellForm form = CellForm::text;
     std::size_t mark = 0;  // Where the whole digits of a number end, or the zone of a time starts.
+    std::size_t exponent_bytes = 0;
 };
 
 std::size_t end_of_digits(std::string_view cell, std::size_t at) {
@@ -34,6 +36,12 @@ bool is_like(std::string_view text, std::string_view pattern) {
     });
 }
 
+// With two digits, no number is too large or too small for a real.
+bool is_exponent(std::string_view text) {
+    return (text.size() == 3 || text.size() == 4) && (text[0] == 'e' || text[0] == 'E') &&
+           (text[1] == '+' || text[1] == '-') && end_of_digits(text, 2) == text.size();
+}
+
 CellShape shape_of_number(std::string_view cell) {
     const std::size_t start = cell.starts_with('-') ? 1 : 0;
     const std::size_t point = end_of_digits(cell, start);
@@ -42,9 +50,10 @@ CellShape shape_of_number(std::string_view cell) {
         const bool fits = point < 19 ? cell != "-0" : parse_integer(cell).has_value();
         return {fits ? CellForm::integer : CellForm::real, point};
     }
-    if (cell[point] != '.' || cell.ends_with('.') || end_of_digits(cell, point + 1) != cell.size())
-        return {};
-    return {CellForm::real, point};
+    const std::size_t end = cell[point] == '.' ? end_of_digits(cell, point + 1) : point;
+    const std::string_view exponent = cell.substr(end);
+    if (end == point + 1 || (!exponent.empty() && !is_exponent(exponent))) return {};
+    return {CellForm::real, point, exponent.size()};
 }
 
 bool is_zone_offset(std::string_view zone) {
@@ -74,15 +83,17 @@ CellShape shape_of_time(std::string_view cell) {
 }
 
 CellShape shape_of_cell(std::string_view cell) {
-    return cell.size() > 4 && cell[4] == '-' ? shape_of_time(cell) : shape_of_number(cell);
+    const bool is_time = cell.size() >= iso_date_bytes && cell[4] == '-';
+    return is_time ? shape_of_time(cell) : shape_of_number(cell);
 }
 
 // Returns the same number for standard cells that the same spellings fit.
 std::size_t spelling_class(std::string_view cell, CellShape shape) {
     const bool is_number = shape.form == CellForm::integer || shape.form == CellForm::real;
     const bool is_rounded = is_number && !is_kept_by_real(cell);
-    return cell.size() << 16 | shape.mark << 8 | static_cast<std::size_t>(shape.form) << 2 |
-           (cell[0] == '-' ? 2U : 0U) | (is_rounded ? 1U : 0U);
+    return shape.exponent_bytes << 24 | cell.size() << 16 | shape.mark << 8 |
+           static_cast<std::size_t>(shape.form) << 2 | (cell[0] == '-' ? 2U : 0U) |
+           (is_rounded ? 1U : 0U);
 }
 
 // The seconds keep their digits, and a time with a zone is in UTC.
@@ -109,10 +120,12 @@ bool is_line_end(char c) {
 
 }  // namespace
 
-std::optional<CsvBlock> CsvBlock::split(std::string_view text, CsvSyntax syntax) {
-    if (text.size() >= INT32_MAX || syntax.width == 0) return std::nullopt;
+[[gnu::flatten]] std::optional<CsvBlock> CsvBlock::split(std::string_view text, CsvSyntax syntax) {
+    if (text.size() >= INT32_MAX || syntax.width == 0 || !wire::is_utf8(text)) return std::nullopt;
     CsvBlock block;
     block.syntax_ = std::move(syntax);
+    for (const char end : {block.syntax_.delimiter, '\n', '\r', '"'})
+        block.ends_bare_cell_[static_cast<std::uint8_t>(end)] = true;
     block.text_.reserve(text.size() + 1);
     block.text_.append(text).push_back('\n');
     std::size_t column = 0;
@@ -130,8 +143,8 @@ std::optional<CsvBlock> CsvBlock::split(std::string_view text, CsvSyntax syntax)
 
 std::optional<std::size_t> CsvBlock::add_bare(std::size_t at) {
     const std::size_t start = at;
-    for (; text_[at] != syntax_.delimiter && !is_line_end(text_[at]); ++at)
-        if (text_[at] == '"') return std::nullopt;
+    while (!ends_bare_cell_[static_cast<std::uint8_t>(text_[at])]) ++at;
+    if (text_[at] == '"') return std::nullopt;
     const auto size = static_cast<std::int32_t>(at - start);
     cells_.push_back({static_cast<std::uint32_t>(start), size == 0 ? -1 : size});
     return at;
@@ -140,9 +153,14 @@ std::optional<std::size_t> CsvBlock::add_bare(std::size_t at) {
 std::optional<std::size_t> CsvBlock::add_quoted(std::size_t at) {
     const std::size_t start = ++at;
     if (text_.compare(start, 3, R"(="")") == 0) return std::nullopt;  // A spreadsheet's formula.
-    for (std::size_t end = start; at < text_.size(); text_[end++] = text_[at++]) {
-        if (text_[at] != '"') continue;
-        if (text_[++at] == '"') continue;
+    for (std::size_t end = start, quote = 0; (quote = text_.find('"', at)) != text_.npos; ++at) {
+        if (end != at) std::copy_n(&text_[at], quote + 1 - at, &text_[end]);
+        end += quote - at;
+        at = quote + 1;
+        if (text_[at] == '"') {
+            ++end;
+            continue;
+        }
         const auto size = static_cast<std::int32_t>(end - start);
         const bool is_empty = size == 0 && syntax_.quotes_all;
         cells_.push_back({static_cast<std::uint32_t>(start), is_empty ? -1 : size});
@@ -162,28 +180,50 @@ std::optional<std::string_view> CsvBlock::value(std::size_t row, std::size_t col
     return text && std::ranges::count(syntax_.null_values, *text) == 0 ? text : std::nullopt;
 }
 
-std::vector<std::string_view> CsvBlock::samples(std::size_t column) const {
+std::vector<std::string_view> CsvBlock::samples(std::size_t column, CellRanges* ranges) const {
     std::vector<std::string_view> found;
     std::unordered_set<std::string_view> others;
-    std::map<std::size_t, std::pair<std::string_view, std::string_view>> ranges;
+    const CellRanges before = *ranges;
     for (std::size_t row = 0, count = row_count(); row < count; ++row) {
         const auto text = value(row, column);
         if (!text) continue;
         if (const CellShape shape = shape_of_cell(*text); shape.form != CellForm::text) {
-            auto& range =
-                ranges.try_emplace(spelling_class(*text, shape), *text, *text).first->second;
-            range.first = std::min(range.first, *text);
-            range.second = std::max(range.second, *text);
+            auto& [least, greatest] = ranges->by_spelling[spelling_class(*text, shape)];
+            if (least.empty() || *text < least) least = *text;
+            if (*text > greatest) greatest = *text;
         } else if (others.insert(*text).second) {
             found.push_back(*text);
         }
     }
-    for (const auto& [_, range] : ranges) found.insert(found.end(), {range.first, range.second});
+    for (const auto& [spelling, range] : ranges->by_spelling) {
+        const auto known = before.by_spelling.find(spelling);
+        if (known == before.by_spelling.end() || known->second != range)
+            found.insert(found.end(), {range.first, range.second});
+    }
     return found;
 }
 
-bool CsvBlock::append_json(std::size_t row, std::size_t column, CellForm form,
-                           std::string* json) const {
+std::vector<std::string_view> CsvBlock::labels(std::string_view name) const {
+    std::unordered_set<std::string_view> found;
+    for (std::size_t row = 0, count = row_count(); row < count; ++row) {
+        const std::string_view text = cell(row, 0).value_or("");
+        const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+        if (std::ranges::none_of(text, is_digit) || text.find(name) != text.npos)
+            found.insert(text);
+    }
+    return {found.begin(), found.end()};
+}
+
+std::vector<std::size_t> CsvBlock::rows_with(const std::vector<std::string>& labels) const {
+    const std::set<std::string_view> wanted(labels.begin(), labels.end());
+    std::vector<std::size_t> rows;
+    for (std::size_t row = 0, count = row_count(); row < count; ++row)
+        if (const auto text = cell(row, 0); !text || wanted.contains(*text)) rows.push_back(row);
+    return rows;
+}
+
+[[gnu::flatten]] bool CsvBlock::append_json(std::size_t row, std::size_t column, CellForm form,
+                                            std::string* json) const {
     const auto text = value(row, column);
     if (!text) {
         json->append("null");

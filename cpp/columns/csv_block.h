@@ -3,16 +3,19 @@
 // samples, and converts every cell that is not in a standard spelling.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
 namespace pabal::columns {
 
-// Numbers are as in JSON, without an exponent, and times as in ISO 8601. Any cell is a text.
+// Numbers are as in JSON, with a sign in any exponent; times as in ISO 8601. Any cell is a text.
 enum class CellForm : std::uint8_t { none, text, integer, real, date, timestamp, timestamptz };
 
 struct CsvSyntax {
@@ -22,18 +25,27 @@ struct CsvSyntax {
     std::vector<std::string> null_values;
 };
 
+// The least and the greatest of a column's standard cells that differ only in their digits.
+struct CellRanges {
+    std::unordered_map<std::size_t, std::pair<std::string, std::string>> by_spelling;
+};
+
 class CsvBlock {
 public:
-    // Returns nothing if a row is irregular. Empty lines are skipped.
+    // Returns nothing if a row is irregular, or not UTF-8. Empty lines are skipped.
     static std::optional<CsvBlock> split(std::string_view text, CsvSyntax syntax);
 
     std::size_t row_count() const { return cells_.size() / syntax_.width; }
     // Returns nothing for an empty cell.
     std::optional<std::string_view> cell(std::size_t row, std::size_t column) const;
 
-    // Returns cells that show all spellings of a column: the least and the greatest of the standard
-    // ones that differ only in their digits, and each other one once.
-    std::vector<std::string_view> samples(std::size_t column) const;
+    // Returns cells that show all spellings of a column: the standard ones that widen the ranges of
+    // the earlier blocks, and each other one once.
+    std::vector<std::string_view> samples(std::size_t column, CellRanges* ranges) const;
+    // Returns the distinct cells of the first column that have no digit, or contain a name.
+    std::vector<std::string_view> labels(std::string_view name) const;
+    // Returns the rows whose first cell is empty, or one of these.
+    std::vector<std::size_t> rows_with(const std::vector<std::string>& labels) const;
 
     // Appends a cell as JSON. Returns false if it is neither null nor in this form.
     bool append_json(std::size_t row, std::size_t column, CellForm form, std::string* json) const;
@@ -50,6 +62,7 @@ private:
     std::optional<std::string_view> value(std::size_t row, std::size_t column) const;
 
     CsvSyntax syntax_;
+    std::array<bool, 256> ends_bare_cell_{};
     std::string text_;  // Ends with a line feed. Quoted cells are unescaped in place.
     std::vector<Span> cells_;
 };

@@ -10,15 +10,17 @@ from unittest.mock import patch
 import pandas as pd
 import pytest
 
+from pabal.rows import csv_blocks
 from pabal.rows.json_values import from_json
 from pabal.tables import text_files
 from pabal.tables.chunks import Recipe
 from support.seed import SEED
 
 # Each # is a random digit. A column has a few patterns of one group, and rarely an odd cell.
+EXPONENTS = ["#e-0#", "#.###e-#", "-#.#E+1#", "1.000000000000000#e-2#", "1.#e#", "1e+30#"]
 GROUPS = {
     "int64": ["#", "-1#", "1###", "9" + "#" * 15, "922337203685477580#", "-922337203685477580#"],
-    "float64": ["#", "#.###", "1#.#0", "-0.#", "0.1000000000000000#", "1." + "#" * 15, "#e-0#"],
+    "float64": ["#", "#.###", "1#.#0", "-0.#", "0.1000000000000000#", "1." + "#" * 15, *EXPONENTS],
     "decimal(8,2)": ["#", "#,##", "1.###", "1.###,#", "1,###.#", "#.##"],
     "boolean": ["true", "False", "WAHR"],
     "date": ["20##-01-1#", "19##-02-2#", "1#.01.20##", "1/1#/20##", "000#-01-01"],
@@ -92,12 +94,12 @@ def test_blocks_give_the_records_of_rows(tmp_path: Path, count: int) -> None:
     path, irregular_count = tmp_path / "orders.csv", 0
     for seed in range(SEED, SEED + count):
         options = write_file(path, Random(seed))
-        with patch.object(text_files, "observe_blocks", side_effect=ValueError):
+        with patch.object(csv_blocks, "observe_blocks", side_effect=ValueError):
             wanted = outcome(path, options)
         with (
-            patch("pabal.rows.csv_blocks._BLOCK_LETTERS", 200),
+            patch("pabal._base.text_lines._TEXT_BYTES", 200),
             patch("pabal._base.text_lines._BLOCK_BYTES", 256),
-            patch.object(text_files, "_observe_rows", wraps=text_files._observe_rows) as by_rows,
+            patch.object(csv_blocks, "_observe_rows", wraps=csv_blocks._observe_rows) as by_rows,
         ):
             assert outcome(path, options) == wanted, f"seed {seed}, {options}"
         irregular_count += by_rows.called

@@ -36,7 +36,7 @@ def test_csv_as_spreadsheets_save_it(topic: Topic, tmp_path: Path, content: byte
 def test_an_empty_file_and_whole_floats(topic: Topic, tmp_path: Path) -> None:
     (path := tmp_path / "prices.csv").touch()
     with pytest.warns(RuntimeWarning, match="has no values"):
-        assert topic.write(path) == 0
+        assert topic.write(path) == topic.write(path, types={"price": "float64"}) == 0
     path.write_text("item,price\ntea,1\nmate,2\n")
     topic.write(path, types={"price": "float64"})
     assert topic.to_polars()["price"].dtype == pl.Float64

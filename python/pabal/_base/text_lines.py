@@ -9,9 +9,11 @@ import codecs
 import gzip
 import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import partial
 from io import BufferedIOBase, BufferedReader
-from itertools import accumulate
+from itertools import chain
 from typing import NamedTuple
 
 __all__ = [
@@ -26,6 +28,7 @@ __all__ = [
 
 _HEAD_BYTES = 4096
 _BLOCK_BYTES = 128 << 10
+_TEXT_BYTES = 2 << 20
 _GZIP = b"\x1f\x8b\x08"
 _WIDE = ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
 # Files that are said to be in EUC-KR have the further syllables of Windows too.
@@ -189,41 +192,54 @@ class LineReader:
                 self._checksum = zlib.crc32(line, self._checksum)
                 yield line
 
-    def texts(self) -> Iterator[str]:
-        """Yield the `text` of many whole lines at a time. Then `seek` again."""
-        for block in self._blocks(True):
-            try:
-                yield b"".join(block).decode(self.encoding)
-            except UnicodeDecodeError as error:
-                ends = accumulate(map(len, block))
-                line = self.line + 1 + sum(end <= error.start for end in ends)
-                raise WrongEncoding(line, self.encoding) from None
-            self.line += len(block)
+    def texts(self) -> Iterator[bytes]:
+        """Yield many whole lines at a time, unchanged or converted to UTF-8. Then `seek` again.
 
-    def next_values(self, *, is_complete: bool) -> list[bytes]:
-        """Return the `value` of some lines, which is faster than one by one. Then `seek` again."""
-        block = next(self._blocks(is_complete), [])
-        values: list[bytes] = []
-        try:
+        It counts no lines, so a `ValueError` does not say where; `lines` can find that out.
+        """
+        parts: Iterable[bytes] = iter(partial(self._file.read, _TEXT_BYTES), b"")
+        parts = chain([self._rest + self._file.read(_TEXT_BYTES)], parts)
+        if self.encoding != "utf-8":
+            parts = map(str.encode, codecs.iterdecode(parts, self.encoding))
+        held: list[memoryview] = []
+        for part in parts:
+            if end := max(part.rfind(b"\n"), part.rfind(b"\r")) + 1:
+                yield b"".join([*held, memoryview(part)[:end]])
+                held.clear()
+            held.append(memoryview(part)[end:])
+            if sum(map(len, held)) > self.max_line_bytes:
+                raise UnreadableText("a line is too long")
+        if any(held):
+            yield b"".join(held)
+
+    def values(self, *, is_complete: bool = True) -> Iterator[list[bytes]]:
+        """Yield the `value` of as many lines as have arrived, which is faster than one by one."""
+        for block in self._blocks(is_complete, is_joined=self.encoding == "utf-8"):
+            values: list[bytes] = []
             if self.encoding == "utf-8":
-                values = b"".join(block).splitlines()
+                values = (data := b"".join(block)).splitlines()
             else:
-                values += map(self.value, block)
-        except ValueError:
-            if not values:  # Otherwise these come first.
-                raise
-        data = b"".join(block[: len(values)])
-        self._position += len(data)
-        self.line += len(values)
-        self._checksum = zlib.crc32(data, self._checksum)
-        return values
+                with suppress(WrongEncoding):  # The lines before it come first.
+                    values += map(self.value, block)
+                data = b"".join(block[: len(values)])
+            self._position += len(data)
+            self.line += (count := len(values))
+            self._checksum = zlib.crc32(data, self._checksum)
+            if values:
+                yield values
+            if count < len(block):
+                raise WrongEncoding(self.line + 1, self.encoding)
 
-    def _blocks(self, is_complete: bool) -> Iterator[list[bytes]]:
-        """Yield lists of one line or more."""
+    def _blocks(self, is_complete: bool, *, is_joined: bool = False) -> Iterator[list[bytes]]:
+        """Yield lists of one line or more. With ``is_joined``, an item may have several lines."""
         ends, has_more = (self._lf, self._cr), True
         while True:
             data = self._rest
-            lines = data.splitlines(True) if len(self._lf) == 1 else self._wide_line.findall(data)
+            end = data.rfind(b"\n") + 1 if is_joined and len(data) <= self.max_line_bytes else 0
+            lines = [data[:end]] if end else []
+            lines += (
+                data[end:].splitlines(True) if len(self._lf) == 1 else self._wide_line.findall(data)
+            )
             last = lines[-1] if lines else b""
             is_whole = not len(last) % len(self._lf) and last.endswith(ends[: 2 - has_more])
             self._rest = b"" if is_whole or not lines else lines.pop()

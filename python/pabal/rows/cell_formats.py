@@ -9,7 +9,7 @@ from datetime import date, datetime, timedelta
 from decimal import Context, Decimal
 from functools import lru_cache
 
-from pabal.rows.json_values import ExactNumber
+from pabal._base.json_writing import number_of
 from pabal.rows.type_names import INT64, is_real
 
 __all__ = ["INTEGER", "LOOSE", "PLAIN", "SPELLINGS", "TERSE", "Spelling", "family_of", "looks_like"]
@@ -94,7 +94,7 @@ def _fractions(sign: str, whole: str, bare: Callable[[str], str], mark: str) -> 
 
     def is_float(cell: str) -> object:
         is_short = len(cell) < 16 and "e" not in cell.lower()
-        return matches(cell) and (is_short or is_real(ExactNumber(standard(cell))))
+        return matches(cell) and (is_short or is_real(number_of(standard(cell))))
 
     return [
         Spelling("float64", is_float, standard, mark),

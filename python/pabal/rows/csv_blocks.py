@@ -6,15 +6,19 @@ of each column, and converts the cells that are not in a standard spelling.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
 
 from pabal._base.text_lines import LineReader, Place
-from pabal._core import CellForm, CsvBlock
-from pabal.rows.csv_rows import CsvRows
+from pabal._core import CellForm, CellRanges, CsvBlock
+from pabal.rows.csv_cells import Cells
+from pabal.rows.csv_rows import CsvFormat, CsvRows
+from pabal.rows.file_rows import BadRow, BadRowError, written
 from pabal.rows.json_values import to_json
 
-_BLOCK_LETTERS = 2 << 20
+_BATCH_BYTES = 1 << 20
+_MOST_QUOTED_BYTES = 32 << 20
 _FORMS = {
     "int64": CellForm.INTEGER,
     "float64": CellForm.REAL,
@@ -28,11 +32,62 @@ class IrregularFileError(ValueError):
     """A file has to be read row by row, which finds out what to skip and what to report."""
 
 
+def read_csv(
+    reader: LineReader, form: CsvFormat, key: Sequence[str] | None
+) -> tuple[CsvRows, dict[str, str], Iterator[list[bytes]]]:
+    """Check a whole file. Return what is known of it, its types, and its rows as JSON objects."""
+    table, texts = CsvRows(reader, form, key), _texts_of_blocks
+    try:
+        observe_blocks(table, reader)
+        if form.types:  # Only these can refuse a cell.
+            deque(texts(table, reader, form.types), maxlen=0)
+    except ValueError:
+        reader.seek(Place())
+        table, texts = CsvRows(reader, form, key), _texts_of_rows
+        _observe_rows(table, reader)
+        if form.types:
+            deque(texts(table, reader, form.types), maxlen=0)
+    kinds = {name: kind or "text" for name, kind in table.kinds().items()}
+    return table, kinds, filter(None, texts(table, reader, kinds))
+
+
+def _observe_rows(table: CsvRows, reader: LineReader) -> None:
+    for batch in _numbered_rows(table, reader):
+        table.observe([row for _, row in batch])
+
+
+def _numbered_rows(table: CsvRows, reader: LineReader) -> Iterator[list[tuple[int, Cells]]]:
+    batch, start = [], 0
+    for row in table.all_rows(reader):
+        batch.append((reader.line, row))
+        if reader.place.position - start > _BATCH_BYTES:
+            yield batch
+            batch, start = [], reader.place.position
+    if batch:
+        yield batch
+
+
+def _texts_of_rows(
+    table: CsvRows, reader: LineReader, types: Mapping[str, str]
+) -> Iterator[list[bytes]]:
+    for batch in _numbered_rows(table, reader):
+        bad: list[BadRow] = []
+        [texts] = written([table.writer(types)], batch, bad)
+        if bad:
+            raise BadRowError(bad[0])
+        yield texts
+
+
 def observe_blocks(table: CsvRows, reader: LineReader) -> None:
     """Make the types fit the whole file, or raise a `ValueError` if it is not regular."""
     columns = list(table.columns.values())
+    ranges = [CellRanges() for _ in columns]
+    typed = table.layout.typed if table.layout else ()
     for block in blocks_of(table, reader):
-        samples = [block.samples(at) if c.is_open or not at else [] for at, c in enumerate(columns)]
+        samples = [
+            block.samples(at, ranges[at]) if column.is_open or (at == 0 and 0 in typed) else []
+            for at, column in enumerate(columns)
+        ]
         table.observe_columns(samples)
         for at, column in enumerate(columns):
             if column.needs_every_cell:
@@ -58,26 +113,31 @@ def blocks_of(table: CsvRows, reader: LineReader) -> Iterator[CsvBlock]:
         yield block
 
 
-def _whole_rows(reader: LineReader) -> Iterator[str]:
-    """Yield texts that do not end within quotes, unless these stay open for long."""
-    parts: list[str] = []
-    size = quote_count = 0
-    for text in reader.texts():
-        parts.append(text)
-        size, quote_count = size + len(text), quote_count + text.count('"')
-        if size >= _BLOCK_LETTERS * (16 if quote_count % 2 else 1):
-            yield "".join(parts)
-            parts, size = [], 0
-    yield "".join(parts)
+def _whole_rows(reader: LineReader) -> Iterator[bytes]:
+    """Yield texts that do not end within quotes."""
+    rest = b""
+    for lines in reader.texts():
+        end = len(text := rest + lines)
+        quote_count = text.count(b'"') if b'"' in text else 0
+        while quote_count % 2:
+            start = text.rfind(b"\n", 0, text.rfind(b'"', 0, end)) + 1
+            quote_count, end = quote_count - text.count(b'"', start, end), start
+        yield text[:end]
+        if len(rest := text[end:]) > _MOST_QUOTED_BYTES:
+            break
+    if rest:
+        raise IrregularFileError("a quote stays open")
 
 
-def block_writer(table: CsvRows, types: Mapping[str, str]) -> Callable[[CsvBlock], list[bytes]]:
-    """Return what writes these columns of a block as JSON objects, or raises a `ValueError`."""
+def _texts_of_blocks(
+    table: CsvRows, reader: LineReader, types: Mapping[str, str]
+) -> Iterator[list[bytes]]:
     fields = [
         _field(table, name, kind, f"{',' if at else '{'}{to_json(name)}:")
         for at, (name, kind) in enumerate(types.items())
     ]
-    return lambda block: block.json(fields, "}")
+    for block in blocks_of(table, reader):
+        yield block.json(fields, "}")
 
 
 def _field(

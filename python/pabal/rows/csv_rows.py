@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import compress
 from json.encoder import encode_basestring
 from operator import itemgetter
 from typing import Literal
@@ -158,19 +157,19 @@ class CsvRows(FileRows):
     def doubtful_rows(self, block: _core.CsvBlock, samples: Sequence[str]) -> list[int]:
         """Return the rows that may be no data. ``samples`` are those of the first column."""
         assert self.layout
-        labels, first_name = block.column(0), self.layout.header[0]
-        doubtful = {None, first_name, *self.null_values} | {
+        first_name = self.layout.header[0]
+        doubtful = set(self.null_values) | {
             cell
-            for cell in samples
+            for cell in block.labels(first_name)
             if (label := cell.strip(_BLANKS)) in ("", first_name) or is_total(label)
         }
         if 0 in self.layout.typed:  # A remark has text there, and lacks a required cell.
             if len(samples) > _SAMPLE_LINES:  # Finding the gaps costs less than judging them all.
                 required = [at for at in self.layout.required if at < len(self.columns)]
-                rows = zip(labels, *map(block.column, required), strict=True)
+                rows = zip(*map(block.column, [0, *required]), strict=True)
                 samples = [cells[0] or "" for cells in rows if None in cells]
             doubtful.update(cell for cell in set(samples) if not looks_like(cell))
-        return list(compress(range(len(labels)), map(doubtful.__contains__, labels)))
+        return block.rows_with([first_name, *doubtful])
 
     def is_plain_row(self, cells: Cells) -> bool:
         """Return whether a row is data, or raise a `ValueError`."""

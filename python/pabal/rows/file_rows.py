@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from pabal._base.text_lines import LineReader, UnreadableText
+from pabal._base.text_lines import LineReader, Place, UnreadableText
 from pabal.rows.column_types import type_named
 from pabal.rows.csv_layout import MAX_COLUMNS
 from pabal.rows.json_values import from_json, to_json
@@ -30,6 +30,13 @@ class BadRow(NamedTuple):
     line: int
     data: bytes
     reason: str
+
+
+class BadRowError(UnreadableText):
+    """A `BadRow` in a file that is read whole or not at all."""
+
+    def __init__(self, row: BadRow) -> None:
+        super().__init__(f"line {row.line}: {row.reason}")
 
 
 def check_types(types: Mapping[str, str]) -> None:
@@ -49,6 +56,14 @@ class FileRows(ABC):
     @abstractmethod
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Any]:
         """Yield each row or `BadRow`, while the reader stands right after it."""
+
+    def all_rows(self, reader: LineReader) -> Iterator[Any]:
+        """Yield the rows of a whole file from its start, or raise a `BadRowError`."""
+        reader.seek(Place())
+        for row in self.rows(reader, is_complete=True):
+            if isinstance(row, BadRow):
+                raise BadRowError(row)
+            yield row
 
     @abstractmethod
     def observe(self, rows: Sequence[Any]) -> None:

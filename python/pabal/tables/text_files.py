@@ -2,36 +2,30 @@
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from decimal import Decimal
-from itertools import chain, islice
+from functools import cache
+from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from pabal import _core
 from pabal._base.notices import warn
-from pabal._base.text_lines import (
-    READ_ERRORS,
-    LineReader,
-    Place,
-    UnreadableText,
-    check_encoding,
-    unpacked,
-)
+from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, Type, type_named
-from pabal.rows.csv_blocks import block_writer, blocks_of, observe_blocks
-from pabal.rows.csv_rows import CsvFormat, CsvRows
-from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
+from pabal.rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, type_named
+from pabal.rows.csv_blocks import read_csv
+from pabal.rows.csv_rows import CsvFormat
+from pabal.rows.file_rows import JsonRows
 from pabal.rows.inference import OF_CLASS
-from pabal.rows.json_values import from_json
+from pabal.rows.json_values import from_json, to_json
 from pabal.rows.layout import Layout
-from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
+from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, refusal
 from pabal.tables.frame_marks import marked
 
-_CHUNK_BYTES = 16 << 20
+_Item = TypeVar("_Item")
+
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 _NAMES: dict[object, str] = {
     **{given: kind.name for given, kind in OF_CLASS.items()},
@@ -55,35 +49,100 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
         elif others := options.keys() - {"encoding"}:
             raise TypeError(f"{min(others)} can only be given for a CSV file")
         elif first == "{" or first[:1] == "[":
-            document = from_json("".join(reader.texts()), "the file")
+            document = from_json(_whole_text(reader), "the file")
             rows = document if isinstance(document, list) else [document]
             yield from list(chunks_of_values(rows, recipe))
         else:
-            _observe_rows(table := JsonRows({}), reader)
-            recipe.check_metadata(table.kinds())
-            texts = chain.from_iterable(_texts(table, reader, _kinds(path, table, reader)))
-            yield from chunks_of_values(map(from_json, texts), recipe)
+            yield from _chunks_of_json(path, reader, recipe)
+
+
+def _whole_text(reader: LineReader) -> str:
+    try:
+        return b"".join(reader.texts()).decode()
+    except ValueError:
+        reader.seek(Place())
+        return "".join(map(reader.text, reader.lines()))  # Its error names the line.
+
+
+def _chunks_of_json(path: Path, reader: LineReader, recipe: Recipe) -> Iterator[Chunk]:
+    try:
+        count = sum(map(len, _json_objects(reader, recipe)))
+    except ValueError:  # Python names the line, or reads what the core leaves to it.
+        for index, row in enumerate(JsonRows({}).all_rows(reader)):
+            recipe.check_metadata(row)
+            try:
+                recipe.check_fields(row)
+            except ValueError as error:
+                raise refusal(recipe, index, error) from None
+        yield from chunks_of_values(JsonRows({}).all_rows(reader), recipe)
+        return
+    if not count:
+        warn(f"{path} has no values")
+    batches, start = _json_objects(reader, recipe), 0
+    if recipe.value_serializer or callable(recipe.key):
+        yield from chunks_of_values(map(from_json, chain.from_iterable(batches)), recipe)
+        return
+    for values in batches:
+        keys = times = None
+        if recipe.key_fields:
+            keys = _listed(keys_of(values, recipe), recipe, start)
+        if (name := recipe.timestamp) is not None:
+            rows = from_json(b"[%b]" % b",".join(_with_only(values, [name])))
+            times = _listed((recipe.time_of(row[name]) for row in rows), recipe, start)
+        yield Chunk(values, keys, times, [])
+        start += len(values)
+
+
+def _json_objects(reader: LineReader, recipe: Recipe) -> Iterator[list[bytes]]:
+    """Yield the lines as compact JSON, or raise a `ValueError` if the core refuses one."""
+    required = [name for name in (*recipe.key_fields, recipe.timestamp) if name is not None]
+    reader.seek(Place())
+    for text in reader.texts():
+        if (objects := _core.json_objects(text, required)) is None:
+            raise ValueError("a line is not a plain JSON object with the required fields")
+        if objects:
+            recipe.check_metadata(from_json(objects[0]))
+            yield objects
+
+
+def _listed(parts: Iterable[_Item], recipe: Recipe, start: int) -> list[_Item]:
+    """Return the keys or times of the rows from an index on, or name the row that has none."""
+    found: list[_Item] = []
+    try:
+        found += parts
+    except (TypeError, ValueError) as error:
+        raise refusal(recipe, start + len(found), error) from error
+    return found
+
+
+def keys_of(objects: list[bytes], recipe: Recipe) -> Iterable[bytes | None]:
+    """Return the keys of compact JSON objects, which have the key's fields."""
+    if not (names := list(dict.fromkeys(recipe.key_fields))):
+        return map(recipe.key_of, map(from_json, objects))
+    examples = (dict.fromkeys(names, one) if names[1:] else one for one in (0, "0"))
+    if recipe.has_usual_keys(*examples) and (
+        keys := _core.json_members(objects, _labels(names), True)
+    ):
+        return keys
+    return map(cache(lambda text: recipe.key_of(from_json(text))), _with_only(objects, names))
+
+
+def _with_only(objects: list[bytes], names: list[str]) -> list[Any]:
+    return _core.json_members(objects, _labels(names), False) or []
+
+
+def _labels(names: list[str]) -> list[str]:
+    return [f"{to_json(name)}:" for name in names]
 
 
 def _chunks_of_csv(
     path: Path, reader: LineReader, form: CsvFormat, recipe: Recipe
 ) -> Iterator[Chunk]:
-    key_fields = recipe.csv_keys
-    table = CsvRows(reader, form, key_fields)
-    try:
-        observe_blocks(table, reader)
-        if form.types:  # Only these can refuse a cell.
-            deque(map(block_writer(table, form.types), blocks_of(table, reader)), maxlen=0)
-    except ValueError:
-        reader.seek(Place())
-        _observe_rows(table := CsvRows(reader, form, key_fields), reader)
-        kinds = _kinds(path, table, reader)
-        if form.types:
-            deque(_texts(table, reader, form.types), maxlen=0)
-        batches = _texts(table, reader, kinds)
-    else:
-        kinds = _kinds(path, table, reader)
-        batches = map(block_writer(table, kinds), blocks_of(table, reader))
+    table, kinds, batches = read_csv(reader, form, recipe.csv_keys)
+    for note in table.notes():
+        warn(f"{path}: {note}")
+    if not any(table.kinds().values()):
+        warn(f"{path} has no values")
     types = {name: type_named(kind) for name, kind in kinds.items()}
     # A column of floats may have only whole numbers, so it is declared too.
     hidden = {name: kind for name, kind in types.items() if kind not in (BOOLEAN, INTEGER, TEXT)}
@@ -92,31 +151,32 @@ def _chunks_of_csv(
         rows = map(from_json, chain.from_iterable(batches))
         yield from chunks_of_values(rows, recipe, headers)
     else:
-        chunks = (_chunk(values, types, recipe, headers) for values in batches if values)
-        yield from marked((chunk, types) for chunk in chunks)
+        yield from marked((_chunk(values, types, recipe, headers), types) for values in batches)
 
 
 def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers) -> Chunk:
     recipe.check_fields(types)
     recipe.check_metadata(types)
-
-    def column(name: str, kind: Type) -> _core.Frame:
-        return _core.Frame.decode("json", (Field(name, kind),), values)
-
-    keys = times = None
-    match recipe.key_fields:
-        case [name] if types[name] in (INTEGER, TEXT) and recipe.has_usual_keys(0, "0"):
-            keys = column(name, types[name]).encode("plain")  # Without a call for each row.
-        case _ if recipe.key is not None:
-            rows = list(map(from_json, values))
-            for name in () if recipe.key_serializer else recipe.key_fields:
-                if types[name].kind == "timestamp":  # Its key must be that of the same in a frame.
-                    for row, time in zip(rows, column(name, types[name]).column(name), strict=True):
-                        row[name] = time
-            keys = list(map(recipe.key_of, rows))
-    if (field := recipe.timestamp) is not None:
-        times = recipe.times_of(column(field, types[field]).column(field))
+    keys = None if recipe.key is None else csv_keys(values, types, recipe)
+    field = recipe.timestamp
+    times = None if field is None else recipe.times_of(_column(values, field, types))
     return Chunk(values, keys, times, headers)
+
+
+def csv_keys(values: list[bytes], types: Columns, recipe: Recipe) -> list[bytes | None]:
+    """Return the keys for rows of `read_csv`. That of a time is the same as in a frame."""
+    moments = [name for name in recipe.key_fields if types[name].kind == "timestamp"]
+    if not moments or recipe.key_serializer:
+        return list(keys_of(values, recipe))
+    rows = list(map(from_json, _with_only(values, recipe.key_fields)))
+    for name in moments:
+        for row, time in zip(rows, _column(values, name, types), strict=True):
+            row[name] = time
+    return list(map(recipe.key_of, rows))
+
+
+def _column(values: list[bytes], name: str, types: Columns) -> list[Any]:
+    return _core.Frame.decode("json", (Field(name, types[name]),), values).column(name)
 
 
 @contextmanager
@@ -126,49 +186,3 @@ def _opened(path: Path, encoding: str | None) -> Iterator[LineReader]:
             yield LineReader(unpacked(file), encoding)
         except (*READ_ERRORS, ValueError) as error:
             raise ValueError(f"{path}: {error}") from None
-
-
-def _kinds(path: Path, table: FileRows, reader: LineReader) -> dict[str, str]:
-    """Return the types of a file that has been observed, and warn of what was guessed."""
-    _report(path, table.notes())
-    if not any(table.kinds().values()):
-        warn(f"{path} has no values")
-    return {name: kind or "text" for name, kind in table.kinds().items()}
-
-
-def _report(path: Path, notes: list[str]) -> None:
-    for note in notes:
-        warn(f"{path}: {note}")
-
-
-def _observe_rows(table: FileRows, reader: LineReader) -> None:
-    for numbered in _numbered_rows(table, reader):
-        table.observe([row for _, row in numbered])
-
-
-def _numbered_rows(table: FileRows, reader: LineReader) -> Iterator[list[tuple[int, Any]]]:
-    reader.seek(Place())
-    rows = table.rows(reader, is_complete=True)
-    while True:
-        some, stop = [], reader.place.position + _CHUNK_BYTES
-        for row in islice(rows, CHUNK_ROWS):
-            some.append((reader.line, row))
-            if reader.place.position > stop:
-                break
-        if not some:
-            return
-        _refuse([row for _, row in some if isinstance(row, BadRow)])
-        yield some
-
-
-def _texts(table: FileRows, reader: LineReader, kinds: Mapping[str, str]) -> Iterator[list[bytes]]:
-    for numbered in _numbered_rows(table, reader):
-        bad: list[BadRow] = []
-        (texts,) = written([table.writer(kinds)], numbered, bad)
-        _refuse(bad)
-        yield texts
-
-
-def _refuse(rows: list[BadRow]) -> None:
-    if rows:
-        raise UnreadableText(f"line {rows[0].line}: {rows[0].reason}")

@@ -172,7 +172,7 @@ class LinesSource(PollingSource[FileOffset]):
         file.seek(0)
         reader = LineReader(file, self.encoding, self.max_line_bytes)
         is_whole, start = reader.seek(Place(position)), reader.place.position
-        lines = reader.next_values(is_complete=is_complete)
+        lines = next(reader.values(is_complete=is_complete), [])
         if lines and not is_whole:
             self.context.log.warning("%s: the line at byte %d is sent in two", self.path, start)
         return lines, reader.place.position, reader.has_rest
