@@ -44,6 +44,7 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::Lifetime::watch_process();
     pabal::bindings::bind_avro(module);
     pabal::bindings::bind_csv(module);
+    pabal::bindings::bind_record_lines(module);
     pabal::bindings::bind_security(module);
     pabal::bindings::bind_faults(module);
     pabal::bindings::bind_broker(module);

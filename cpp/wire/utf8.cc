@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <cstring>
 
+#include "base/exported.h"
+
 namespace pabal::wire {
 namespace {
 
@@ -54,7 +56,7 @@ const std::uint8_t* skip_ascii(const std::uint8_t* at, const std::uint8_t* end) 
 
 }  // namespace
 
-bool is_utf8(std::string_view text) {
+PABAL_EXPORTED bool is_utf8(std::string_view text) {
     const auto* at = reinterpret_cast<const std::uint8_t*>(text.data());
     const auto* end = at + text.size();
     while ((at = skip_ascii(at, end)) < end) {

@@ -2,14 +2,8 @@
 
 from __future__ import annotations
 
-import json
-import re
 import sys
 from argparse import Namespace
-from collections.abc import Callable
-from functools import partial
-from types import SimpleNamespace
-from typing import Any
 
 from pabal._base.arguments import INT64
 from pabal._base.plurals import counted
@@ -18,9 +12,8 @@ from pabal._base.real_time import monotonic
 from pabal.command.clients import add_consumer_options, open_consumer
 from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
-from pabal.command.record_output import print_polled
-from pabal.command.records import json_of_record
-from pabal.command.terminal import Progress
+from pabal.command.record_lines import Shown, formatter
+from pabal.command.record_output import print_bytes, print_polled
 from pabal.command.text_serializers import (
     add_registry_option,
     add_serializer_options,
@@ -28,6 +21,7 @@ from pabal.command.text_serializers import (
     registry_of,
 )
 from pabal.consumer import poller_of
+from pabal.display import progress_line
 from pabal.errors import PabalError
 from pabal.records import Record
 from pabal.reset import Shift, parse_place
@@ -37,17 +31,7 @@ from pabal.search.filtering import Sieve
 __all__ = ["add_options"]
 
 _WAIT = 0.1  # Seconds to wait for records before looking at the end of the topics again.
-_MOST = 500  # Records of one poll.
-_ESCAPES = {"0": "\0", "n": "\n", "r": "\r", "t": "\t", "\\": "\\"}
-_FIELDS = {
-    "topic": "",
-    "partition": 0,
-    "offset": 0,
-    "timestamp": 0,
-    "key": "",
-    "value": "",
-    "headers": "",
-}
+_MOST = 10_000  # Records of one poll.
 
 
 def add_options(parser: CommandParser) -> None:
@@ -104,16 +88,13 @@ def _limits(options: Namespace) -> tuple[range, int]:
 
 
 def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
-    line_of = _formatter(options)
     # `pabal produce` restores the bytes of such a dump, so the environment must not change it.
     is_dump = options.json or options.format == "json"
+    lines_of = formatter("json" if is_dump else options.format)
     registry = options.registry if is_dump else registry_of(options)
-    if registry or options.key_deserializer or options.value_deserializer:
-        decoders = {name: Decoder(registry, name) for name in options.topics if registry}
-        line_of = partial(_deserialized_line, line_of, options, decoders)
+    decoders = {name: Decoder(registry, name) for name in options.topics if registry}
     count = 0
-    progress = Progress(lambda: f"{counted(sieve.read_count, 'record')} read", beside=[sys.stdout])
-    with open_consumer(options) as (consumer, end):
+    with open_consumer(options) as (consumer, end), progress_line(sys.stdout) as show:
         last_records = monotonic()
         while options.count is None or count < options.count:
             wanted = None if options.count is None else options.count - count
@@ -132,9 +113,18 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                 with user_errors():
                     sieve.check_names()
             records = records[:wanted]
-            print_polled(consumer, records, (line_of(record) + b"\n" for record in records))
+            shown: list[Shown] | None = None
+            try:
+                if registry or options.key_deserializer or options.value_deserializer:
+                    shown = []
+                    shown += (_deserialized(record, options, decoders) for record in records)
+            finally:  # The records before one that cannot be read are printed.
+                if poller_of(consumer).group is None:  # It commits nothing, so need not count.
+                    print_bytes(b"".join(lines_of(records, shown)))
+                else:
+                    print_polled(consumer, records, lines_of(records, shown))
             count += len(records)
-            progress.update()
+            show(None, f"{counted(sieve.read_count, 'record')} read")
             if options.follow:
                 continue
             if end.is_reached(stop):
@@ -147,44 +137,11 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     f"within {options.timeout:g} s"
                 )
                 raise TimeoutError(poller_of(consumer).core.outages.explain(late))
-        progress.clear()
 
 
-def _deserialized_line(
-    line_of: Callable[[Any], bytes],
-    options: Namespace,
-    decoders: dict[str, Decoder],
-    record: Record,
-) -> bytes:
-    shown = SimpleNamespace(**{name: getattr(record, name) for name in _FIELDS})
+def _deserialized(record: Record, options: Namespace, decoders: dict[str, Decoder]) -> Shown:
     decoder = decoders.get(record.topic)
-    shown.key = printed_part(record, "key", options.key_deserializer, decoder)
-    shown.value = printed_part(record, "value", options.value_deserializer, decoder)
-    return line_of(shown)
-
-
-def _formatter(options: Namespace) -> Callable[[Record], bytes]:
-    """The function that makes a line of a record. Keys and values keep their bytes."""
-    if options.json or options.format == "json":
-        return lambda record: json.dumps(json_of_record(record)).encode()
-    if options.format is None:
-        return lambda record: record.value or b""
-    template = re.sub(r"\\([0nrt\\])", lambda match: _ESCAPES[match[1]], options.format)
-    expected = f"expected json, or a template with {', '.join(f'{{{name}}}' for name in _FIELDS)}"
-    try:
-        template.format(**_FIELDS)
-    except (KeyError, IndexError, ValueError, AttributeError, TypeError) as error:
-        raise PabalError(f"invalid --format {options.format!r} ({error}): {expected}") from error
-    if "{" not in template:
-        raise PabalError(f"invalid --format {options.format!r}: {expected}")
-
-    def line_of(record: Record) -> bytes:
-        fields = json_of_record(record)
-        fields.update(key=_text(record.key), value=_text(record.value))
-        return template.format(**fields).encode(errors="surrogateescape")
-
-    return line_of
-
-
-def _text(data: bytes | None) -> str:
-    return "" if data is None else data.decode(errors="surrogateescape")
+    return (
+        printed_part(record, "key", options.key_deserializer, decoder),
+        printed_part(record, "value", options.value_deserializer, decoder),
+    )

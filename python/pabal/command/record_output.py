@@ -8,7 +8,15 @@ from collections.abc import Iterable, Sequence
 from pabal._client.holders import POLLS
 from pabal.consumer import Consumer, Record, poller_of
 
-__all__ = ["print_polled"]
+__all__ = ["print_bytes", "print_polled"]
+
+
+def print_bytes(data: bytes) -> None:
+    """Print all of the data, of which an unbuffered output may take only a part at a time."""
+    rest = memoryview(data)
+    while rest:
+        rest = rest[sys.stdout.buffer.write(rest) :]
+    sys.stdout.buffer.flush()
 
 
 def print_polled(consumer: Consumer, records: Sequence[Record], texts: Iterable[bytes]) -> None:
