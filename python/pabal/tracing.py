@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, Protocol
 from pabal import _core
 from pabal._base.arguments import GroupName, flag, items, named
 from pabal._base.libraries import library
-from pabal._base.version import __version__
 from pabal._running.results import await_result, wait_for_result
 from pabal._running.work import is_async
 
@@ -228,6 +227,8 @@ def _tracer() -> Tracer:
     """It follows a tracer provider that the program sets later."""
     library("opentelemetry.trace", "opentelemetry-api")
     from opentelemetry import trace
+
+    from pabal._base.version import __version__  # It is slow to import.
 
     return trace.get_tracer("pabal", __version__)
 

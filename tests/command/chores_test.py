@@ -47,7 +47,12 @@ def test_json_lines_get_the_keys_that_write_gives_them(run, pabal_topic_factory,
 
 @pytest.mark.parametrize(
     ("second", "problem"),
-    [(b'{"cups": 1}', "no field 'id'"), (b'{"id": ', "not JSON"), (b"[1]", "a JSON object")],
+    [
+        (b'{"cups": 1}', "no field 'id'"),
+        (b'{"id": ', "not JSON"),
+        (b"[1]", "a JSON object"),
+        (b'\xef\xbb\xbf{"id": 2}', "a JSON object"),
+    ],
 )
 def test_a_line_without_its_key_stops_the_input(run, pabal_topic, second, problem):
     given = b'{"id": 1}\n%s\n{"id": 3}\n' % second

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
+from itertools import islice, product
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ import pabal
 from pabal._client.client_config import PRODUCER
 from pabal.command.cli import main
 from pabal.command.kafka.tool import is_true, settings_of
+from pabal.records import json_of_record
 
 Run = Callable[..., str]
 
@@ -214,6 +216,39 @@ def test_a_refused_line_is_named(
     assert run(f"consume {name} --since 2") == "first\nsecond\nfourth\n"
 
 
+@pytest.mark.parametrize("option", ["", "-X max.request.size=2000"], ids=["broker", "producer"])
+def test_a_refused_row_of_csv_is_named_by_its_line(run, pabal_topic_factory, option):
+    name = pabal_topic_factory(config={"max.message.bytes": 1000}).name
+    given = b'n,text\n1,"two\nlines"\n\n2,%s\n' % (b"x" * 5000)
+    refusal = run(f"produce {name} -f csv {option}", given, status=1)
+    assert refusal.startswith("pabal: line 5: ")
+    assert refusal.endswith("; stopped after line 5 with 1 record delivered\n")
+
+
+def test_a_line_in_another_encoding_stops_the_input(run, pabal_topic):
+    refusal = run(f"produce {pabal_topic.name} --encoding cp949", b"a\nb\n\xff\xff\nc\n", status=1)
+    assert refusal.startswith("pabal: line 3: line 3 is not CP949")
+    assert pabal_topic.read().values == ["a", "b"]
+
+
+def test_lines_are_those_of_json_dumps_and_str_format(run, pabal_cluster, pabal_topic):
+    name, parts = pabal_topic.name, [None, b"", b"\xff%", '"녹차"\t\x7f😀'.encode()]
+    with pabal_cluster.producer() as producer:
+        for key, value in product(parts, parts):
+            producer.send(name, value, key=key, headers=[("é", key)] if value else [])
+    with pabal_cluster.consumer(name, auto_offset_reset="earliest") as consumer:
+        records = list(islice(consumer, 16))
+    dumped = "".join(f"{json.dumps(json_of_record(record))}\n" for record in records)
+    assert run(f"consume {name} --json") == dumped
+    template = "{{%d}}{topic}{offset}{timestamp:,}{key}{value}{key!r}{value:>{offset}}{headers}"
+    wanted = ""
+    for record in records:
+        texts = {"key": record.key or b"", "value": record.value or b""}
+        texts = {part: data.decode(errors="surrogateescape") for part, data in texts.items()}
+        wanted += template.format(**json_of_record(record) | texts) + "\n"
+    assert run(f"consume {name} --format {template}") == wanted
+
+
 def test_the_addresses_may_be_a_setting(
     run: Run, pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic
 ) -> None:
@@ -348,8 +383,8 @@ def test_progress_is_shown_on_a_terminal(
     file.write_bytes(many)
     # Every update is due at once.
     script = (
-        "import sys, pabal.command.terminal, pabal.command.cli;"
-        "pabal.command.terminal.Progress.__init__.__defaults__ = (0.0,);"
+        "import sys, pabal.display, pabal.command.cli;"
+        "pabal.display._PROGRESS_DELAY = pabal.display._PROGRESS_INTERVAL = 0;"
         "sys.exit(pabal.command.cli.main(sys.argv[1:]))"
     )
 
@@ -372,10 +407,10 @@ def test_progress_is_shown_on_a_terminal(
             os.close(terminal)
 
     sent = at_a_terminal("produce", pabal_topic.name, str(file), out=None)
-    assert "\r\x1b[K2000 records sent" in sent
-    assert sent.endswith("\r\x1b[K3000 records\r\n")
+    assert "\r3000 records sent" in sent
+    assert sent.endswith("\r3000 records\r\n")
     read = at_a_terminal("consume", pabal_topic.name, out=written)
-    assert "\r\x1b[K3000 records read" in read
+    assert "\r3000 records read" in read
     assert written.read_bytes() == many
 
 

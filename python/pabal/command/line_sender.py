@@ -2,15 +2,48 @@
 
 from __future__ import annotations
 
+import re
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
+from pabal import _core
 from pabal.errors import KafkaError
-from pabal.producer import DeliveryFuture, Producer, core_of
+from pabal.producer import BulkDelivery, Producer, core_of, partitions_of, traced
 
-__all__ = ["LineSender"]
+__all__ = ["LineSender", "Lines", "lines_of"]
+
+_INDEX = re.compile(r" \(at index \d+; .*\)$")  # Of a record within one call of the core.
+
+
+class Lines(NamedTuple):
+    """The records of some lines, which share their partition and their headers."""
+
+    numbers: Sequence[int]
+    values: list[Any]
+    keys: list[Any] | None = None
+    timestamps: list[int] | None = None
+    partition: int | None = None
+    headers: Sequence[tuple[str, bytes | None]] = ()
+
+    def first(self, count: int) -> Lines:
+        """Return the first lines."""
+        keys, times = self.keys and self.keys[:count], self.timestamps and self.timestamps[:count]
+        return Lines(self.numbers[:count], self.values[:count], keys, times, *self[4:])
+
+
+def lines_of(numbers: Sequence[int], records: Sequence[Mapping[str, Any]]) -> Lines:
+    """Return the lines for arguments of `Producer.send` that differ only in key, value and time."""
+    first = records[0]
+    return Lines(
+        numbers,
+        [record["value"] for record in records],
+        [record.get("key") for record in records],
+        [record["timestamp"] for record in records] if "timestamp" in first else None,
+        first.get("partition"),
+        first.get("headers") or (),
+    )
 
 
 class LineSender:
@@ -19,7 +52,7 @@ class LineSender:
     Parameters
     ----------
     producer : Producer
-        Sends the records.
+        Sends the records, without its serializers.
     topic : str
         The topic of all records.
     on_failure : callable
@@ -29,8 +62,7 @@ class LineSender:
     --------
     >>> admin.create_topic("orders")
     >>> sender = LineSender(producer, "orders", lambda number, error: print("line", number))
-    >>> sender.send(1, {"value": b"tea"})
-    >>> sender.send(2, {"value": bytes(2_000_000)})
+    >>> sender.send(Lines([1, 2], [b"tea", bytes(2_000_000)]))
     line 2
     >>> sender.flush(10)
     >>> sender.delivered_count
@@ -41,34 +73,46 @@ class LineSender:
         self, producer: Producer, topic: str, on_failure: Callable[[int, Exception], object]
     ) -> None:
         self.delivered_count = 0
+        self.last_number = 0  # Of the last line that it has tried to send.
         self._producer = producer
         self._topic = topic
         self._on_failure = on_failure
-        self._pending: deque[tuple[int, DeliveryFuture]] = deque()
+        self._pending: deque[tuple[Sequence[int], BulkDelivery]] = deque()
 
-    def send(self, number: int, record: dict[str, Any]) -> None:
-        """Send a line; ``record`` has the arguments of `Producer.send`."""
+    def send(self, lines: Lines) -> None:
+        """Send lines, up to the first that the producer refuses."""
+        numbers, values, keys, times, partition, headers = lines
+        producer, topic, delivery = self._producer, self._topic, _core.ordered_delivery()
+        self._pending.append((numbers, delivery))
+        self.last_number = numbers[-1]
         try:
-            self._pending.append((number, self._producer.send(self._topic, **record)))
+            places = partitions_of(producer, topic, keys, values, partition)
+            with traced(producer, topic, len(values), list(headers)) as all_headers:
+                lists = values, keys, places, times, all_headers
+                core_of(producer).send_chunk(topic, *lists, None, None, delivery)
         except (KafkaError, TimeoutError, ValueError) as error:
-            self._on_failure(number, error)
+            error.args = (_INDEX.sub("", str(error)),)
+            self.last_number = numbers[len(delivery)]
+            self._on_failure(self.last_number, error)
         while self._pending and self._pending[0][1].done():
             self._settle(*self._pending.popleft())
 
     def flush(self, timeout: float | None) -> None:
         """Wait for all deliveries. Lines that are not acknowledged in time count as failed."""
-        with suppress(KafkaError, TimeoutError):  # The futures have the same errors, line by line.
+        with suppress(KafkaError, TimeoutError):  # The deliveries have the same errors.
             self._producer.flush(timeout)
-        late = TimeoutError(core_of(self._producer).outages.explain("not acknowledged in time"))
         while self._pending:
-            number, future = self._pending.popleft()
-            if future.done():
-                self._settle(number, future)
-            else:
-                self._on_failure(number, late)
+            self._settle(*self._pending.popleft())
 
-    def _settle(self, number: int, future: DeliveryFuture) -> None:
-        if (error := future.exception()) is None:
-            self.delivered_count += 1
-        else:
-            self._on_failure(number, error)
+    def _settle(self, numbers: Sequence[int], delivery: BulkDelivery) -> None:
+        failed = _core.unacknowledged(delivery)
+        self.delivered_count += len(delivery) - len(failed)
+        if failed:
+            outages = core_of(self._producer).outages
+            reason: Exception = TimeoutError(outages.explain("not acknowledged in time"))
+            try:
+                delivery.result(0)
+            except (KafkaError, TimeoutError, ValueError) as error:
+                reason = error if delivery.done() else reason
+            for index, _ in failed:
+                self._on_failure(numbers[index], reason)

@@ -4,71 +4,57 @@ from __future__ import annotations
 
 import shutil
 import sys
-import tempfile
-from argparse import Action, ArgumentError, Namespace
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from argparse import ArgumentTypeError, Namespace
+from codecs import BOM_UTF8
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from io import BufferedReader
-from itertools import groupby, islice
+from itertools import chain, compress, groupby, islice, repeat
 from typing import TYPE_CHECKING, Any, cast
 
-from pabal import _requests
-from pabal._base.arguments import timestamp
+from pabal import _core, _requests
 from pabal._base.plurals import counted
-from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
+from pabal._base.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 from pabal._client.client_config import PRODUCER
 from pabal._requests import Client
 from pabal.command.clients import add_producer_options, given_settings, open_producer
 from pabal.command.connection import connected, security_settings, servers_of, user_errors
-from pabal.command.line_sender import LineSender
+from pabal.command.line_sender import Lines, LineSender, lines_of
 from pabal.command.parser import CommandParser, partition
-from pabal.command.records import record_of
-from pabal.command.terminal import Progress, print_json
+from pabal.command.terminal import print_json
 from pabal.command.text_serializers import (
     add_registry_option,
     add_serializer_options,
     registry_of,
     serializers_of,
 )
-from pabal.errors import PabalError, UnknownTopicOrPartitionError
+from pabal.display import progress_line
+from pabal.errors import KafkaError, PabalError, UnknownTopicOrPartitionError
 from pabal.producer import Producer, core_of
-from pabal.rows import changes
-from pabal.rows.csv_cells import Cells
-from pabal.rows.csv_rows import CsvFormat, CsvRows
-from pabal.rows.file_rows import BadRow, Writer, written
 from pabal.rows.json_values import from_json
 from pabal.rows.registry_formats import PARTS
-from pabal.serializers import Serializer
+from pabal.serializers import Serializer, serialized
 
 if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
+    from pabal.rows.csv_rows import CsvFormat
     from pabal.tables.chunks import Recipe
     from pabal.tables.key_format import KeyFormat
 
 __all__ = ["add_options"]
 
-_UPDATE_EVERY = 1000  # Records between two looks at the clock.
 _RANGES_SHOWN = 10
-_BATCH_BYTES = 128 << 10
 _MAX_LINE_BYTES = 128 << 20
 
-# The number of a line, and the arguments of `Producer.send` or why there are none.
-_Line = tuple[int, dict[str, Any] | Exception]
+
+class _BadLineError(Exception):
+    """Ends the input. Its arguments are the number of a line, and why it cannot be sent."""
 
 
-class _AddHeader(Action):
-    """Collects headers. Before this option existed, ``--header 3`` meant ``--header-line 3``."""
-
-    def __call__(
-        self, parser: object, namespace: Namespace, value: Any, option: object = None
-    ) -> None:
-        with suppress(ValueError):
-            if option == "--header":
-                namespace.header_line = int(value)
-                return
-        name, equals, text = value.partition("=")
-        if not name or not equals:
-            raise ArgumentError(self, f"invalid header {value[:40]!r}: expected NAME=VALUE")
-        namespace.header = [*namespace.header, (name, text.encode())]
+def _header(given: str) -> tuple[str, bytes]:
+    name, equals, text = given.partition("=")
+    if not name or not equals:
+        raise ArgumentTypeError(f"invalid header {given[:40]!r}: expected NAME=VALUE")
+    return name, text.encode()
 
 
 def add_options(parser: CommandParser) -> None:
@@ -129,7 +115,8 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "-H",
         "--header",
-        action=_AddHeader,
+        action="append",
+        type=_header,
         default=[],
         metavar="NAME=VALUE",
         help="a header of every record; repeatable",
@@ -175,21 +162,35 @@ def _produce(options: Namespace) -> int:
                     f"echo hello | pabal produce {options.topic}"
                 ) from None
         if options.format == "csv" and not file.seekable():  # CSV is read twice.
+            import tempfile  # It is slow to import.
+
             copy = stack.enter_context(tempfile.TemporaryFile())
             shutil.copyfileobj(file, copy)
             copy.seek(0)
             file = cast(BufferedReader, copy)
         serializers = serializers_of(options) | _registered_serializers(options)
         shown = _key_format(options)
-        chosen: dict[str, Any] = dict(serializers)
+        chosen: dict[str, Any] = {}
         if shown and "partitioner" not in given_settings(options, PRODUCER):
             chosen["partitioner"] = shown.partitioner
         producer = stack.enter_context(open_producer(options, "pabal-produce", **chosen))
-        lines = _records(file, form, options, shown)
-        if options.format == "json" and options.check_times:
-            admin = stack.enter_context(connected(options))
-            lines = _checking_times(lines, admin, options.topic, core_of(producer).now())
-        count = _send_lines(lines, producer, options)
+        name = "the input" if options.file in (None, "-") else options.file
+        try:
+            reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
+            if form:
+                batches, line_numbers = _csv_batches(name, reader, form, options, shown)
+            else:
+                batches, line_numbers = _text_batches(reader, options, shown), list
+            if options.format == "json" and options.check_times:
+                admin = stack.enter_context(connected(options))
+                batches = _checking_times(batches, admin, options.topic, core_of(producer).now())
+            for part, serializer in serializers.items():
+                batches = _serialized(batches, part, serializer, options.topic)
+            count = _send_lines(batches, line_numbers, producer, options)
+        except (KafkaError, TimeoutError, ConnectionError):
+            raise
+        except READ_ERRORS as error:
+            raise PabalError(f"{name}: {error}") from None
     if options.json:
         return print_json({"topic": options.topic, "records": count})
     print(counted(count, "record"))
@@ -200,14 +201,14 @@ def _registered_serializers(options: Namespace) -> dict[str, Serializer]:
     """The serializers for the topic's schemas, where the user has chosen none."""
     from pabal.search.schema_use import names_a_schema
 
-    chosen = [part for part in PARTS if getattr(options, f"{part}_serializer")]
+    chosen = list(serializers_of(options))
     login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
     with user_errors():
         if registry := registry_of(options):
             from pabal.tables.topic_schemas import TopicSchemas
 
             schemas = TopicSchemas(options.topic, registry, chosen, login)
-            return {f"{p}_serializer": one for p in PARTS if (one := schemas.serializer(p))}
+            return {part: one for part in PARTS if (one := schemas.serializer(part))}
         is_text = options.format != "json" and "value" not in chosen
         if is_text and names_a_schema(options.topic, login):
             raise PabalError(
@@ -224,18 +225,14 @@ def _refuse_export(options: Namespace, names: Collection[str]) -> None:
         refuse_export(options.topic, names, "--value-serializer json")
 
 
-def _without_dumps(values: Iterable[bytes], options: Namespace) -> Iterator[bytes]:
-    """The lines, unless the first is a whole record as ``consume --json`` prints it."""
-    values = iter(values)
-    for first in islice(values, 1):
-        if first.startswith(b"{") and b'offset"' in first:
-            try:
-                names = from_json(first)
-            except ValueError:
-                names = ()
-            _refuse_export(options, names)
-        yield first
-    yield from values
+def _refuse_dump(options: Namespace, line: bytes) -> None:
+    """Refuse a whole record as ``consume --json`` prints it."""
+    if line.startswith(b"{") and b'offset"' in line:
+        try:
+            names = from_json(line)
+        except ValueError:
+            names = ()
+        _refuse_export(options, names)
 
 
 def _key_format(options: Namespace) -> KeyFormat | None:
@@ -253,113 +250,199 @@ def _key_format(options: Namespace) -> KeyFormat | None:
     return None
 
 
-def _checking_times(lines: Iterable[_Line], admin: Client, topic: str, now: int) -> Iterator[_Line]:
+def _converted(lines: Lines, part: str, results: Iterable[Any]) -> Iterator[Lines]:
+    """The lines with these as their keys or values, up to the first for which that fails."""
+    found: list[Any] = []
+    try:
+        found += results
+    except (KafkaError, TimeoutError, ValueError) as error:
+        if found:
+            yield lines.first(len(found))._replace(**{part: found})
+        raise _BadLineError(lines.numbers[len(found)], error) from None
+    yield lines._replace(**{part: found})
+
+
+def _serialized(
+    batches: Iterable[Lines], part: str, serializer: Serializer, topic: str
+) -> Iterator[Lines]:
+    for lines in batches:
+        given = getattr(lines, f"{part}s") or [None] * len(lines.values)
+        stored = (None if one is None else serialized(serializer, one, topic, part) for one in given)
+        yield from _converted(lines, f"{part}s", stored)
+
+
+def _checking_times(
+    batches: Iterable[Lines], admin: Client, topic: str, now: int
+) -> Iterator[Lines]:
     """The lines up to the first whose timestamp is refused."""
     from pabal.tables import TopicConfig
     from pabal.tables.record_times import TimeCheck
 
     check = TimeCheck(topic, TopicConfig(lambda: admin, topic), now, "--no-check-times")
-    for number, record in lines:
-        try:
-            if isinstance(record, dict) and (time := record.get("timestamp")) is not None:
-                check.allowed_around(timestamp(time, "timestamp"), is_number=isinstance(time, int))
-        except ValueError as error:
-            yield number, error
-            return
-        yield number, record
+    allowed = range(0)
+
+    def checked(time: int) -> int:
+        nonlocal allowed
+        if time not in allowed:
+            allowed = check.allowed_around(time, is_number=True)
+        return time
+
+    for lines in batches:
+        times = lines.timestamps
+        yield from _converted(lines, "timestamps", map(checked, times)) if times else [lines]
 
 
-def _csv_format(options: Namespace) -> CsvFormat:
-    form = CsvFormat(
-        delimiter="\t" if options.delimiter in ("\\t", "tab") else options.delimiter,
-        header_line=options.header_line,
-        columns=options.columns.split(",") if options.columns else (),
-        decimal=options.decimal,
-        date_order=options.date_order,
-        null_values=options.null_value,
-        totals=options.totals,
-        types={name: kind for name, _, kind in (one.rpartition("=") for one in options.type)},
-    )
-    if options.format != "csv" and form != CsvFormat():
-        raise PabalError("the options for CSV need --format csv")
-    try:
-        form.check_format()
+def _csv_format(options: Namespace) -> CsvFormat | None:
+    given = {
+        "delimiter": "\t" if options.delimiter in ("\\t", "tab") else options.delimiter,
+        "header_line": options.header_line,
+        "columns": options.columns.split(",") if options.columns else (),
+        "decimal": options.decimal,
+        "date_order": options.date_order,
+        "null_values": options.null_value,
+        "totals": options.totals,
+        "types": {name: kind for name, _, kind in (one.rpartition("=") for one in options.type)},
+    }
+    with user_errors():
         check_encoding(options.encoding)
-    except ValueError as error:
-        raise PabalError(str(error)) from None
-    return form
-
-
-def _records(
-    file: BufferedReader, form: CsvFormat, options: Namespace, shown: KeyFormat | None
-) -> Iterator[_Line]:
-    """The records of a file, up to the first line that is not understood."""
-    name = "the input" if options.file in (None, "-") else options.file
-    try:
-        reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
         if options.format == "csv":
-            yield from _csv_records(name, reader, form, options, shown)
-            return
-    except READ_ERRORS as error:
-        raise PabalError(f"{name}: {error}") from None
-    values: Iterable[bytes] = map(reader.value, reader.lines())
-    if options.format == "json" or options.key is not None:
-        values = filter(bytes.strip, values)
-    if options.format == "lines":
-        values = _without_dumps(values, options)
+            from pabal.rows.csv_rows import CsvFormat
+
+            (form := CsvFormat(**given)).check_format()
+            return form
+    if any(one not in (None, (), {}) for one in given.values()):
+        raise PabalError("the options for CSV need --format csv")
+    return None
+
+
+def _text_batches(
+    reader: LineReader, options: Namespace, shown: KeyFormat | None
+) -> Iterator[Lines]:
+    """The records of plain lines or of JSON, up to the first line that is not understood."""
+    batches = _read(reader, options)
+    if options.format == "json":
+        return _of_dump(batches)
     if options.key is not None:
-        records = _keyed_json(values, options, shown)
-    else:
-        records = (record_of(value, options.format, options.key_separator) for value in values)
+        return _keyed_json(batches, options, shown)
+    return batches if options.key_separator is None else _split(batches, options.key_separator)
+
+
+def _read(reader: LineReader, options: Namespace) -> Iterator[Lines]:
+    is_unchecked = options.format == "lines"
     try:
-        for record in records:
-            yield reader.line, record
+        for values in reader.values():
+            numbers: Sequence[int] = range(reader.line - len(values) + 1, reader.line + 1)
+            if options.format == "json" or options.key is not None:
+                filled = list(map(bytes.strip, values))
+                numbers, values = list(compress(numbers, filled)), list(compress(values, filled))
+            if values and is_unchecked:
+                is_unchecked = False
+                _refuse_dump(options, values[0])
+            if values:
+                yield Lines(numbers, values)
     except READ_ERRORS as error:
-        yield reader.line + 1, error
+        raise _BadLineError(reader.line + 1, error) from None
     except ValueError as error:
-        yield reader.line, error
+        raise _BadLineError(numbers[0], error) from None
+
+
+def _split(batches: Iterable[Lines], separator: str) -> Iterator[Lines]:
+    separators = repeat(separator.encode())
+    for lines in batches:
+        parts = list(chain.from_iterable(map(bytes.partition, lines.values, separators)))
+        keys, found, values = parts[0::3], parts[1::3], parts[2::3]
+        count = len(found) if all(found) else found.index(b"")
+        if count:
+            yield Lines(lines.numbers, values, keys).first(count)
+        if count < len(found):
+            error = ValueError(f"no key separator {separator!r}: expected KEY{separator}VALUE")
+            raise _BadLineError(lines.numbers[count], error)
+
+
+def _of_dump(batches: Iterable[Lines]) -> Iterator[Lines]:
+    from pabal.command.records import record_of
+
+    def shared(record: Mapping[str, Any]) -> object:
+        return record.get("partition"), record.get("headers"), "timestamp" in record
+
+    for lines in batches:
+        for parsed in _converted(lines, "values", map(record_of, lines.values)):
+            numbers = iter(parsed.numbers)
+            for _, run in groupby(parsed.values, shared):
+                records = list(run)
+                yield lines_of(list(islice(numbers, len(records))), records)
 
 
 def _keyed_json(
-    values: Iterable[bytes], options: Namespace, shown: KeyFormat | None
-) -> Iterator[dict[str, Any]]:
+    batches: Iterable[Lines], options: Namespace, shown: KeyFormat | None
+) -> Iterator[Lines]:
     """Each JSON line as it is, with the key from its fields."""
+    from pabal.tables.text_files import keys_of
+
     recipe = None
-    for value in values:
-        if not value.lstrip().startswith(b"{"):
+
+    def key_of(line: bytes) -> bytes | None:
+        nonlocal recipe
+        if not line.lstrip().startswith(b"{"):
             raise ValueError(
                 "--key needs a JSON object on each line, or --format csv; for lines such as "
                 "ann:tea, use --key-separator"
             )
-        row = from_json(value, "the line")
+        row = from_json(line, "the line")
         recipe = recipe or _keyed(options, row, shown)
         if missing := [name for name in recipe.key_fields if name not in row]:
             raise ValueError(f"--key: there is no field {missing[0]!r}")
-        yield {"value": value, "key": recipe.key_of(row)}
+        return recipe.key_of(row)
+
+    for lines in batches:
+        keys: Iterable[bytes | None] = map(key_of, lines.values)
+        with suppress(ValueError):  # Then `keys` names the line.
+            key_of(lines.values[0])
+            assert recipe
+            text = b"\n".join(lines.values)
+            objects = _core.json_objects(text, recipe.key_fields)
+            if objects and b"\n" + BOM_UTF8 not in text:  # That would stay in the value.
+                keys = keys_of(objects, recipe)
+        yield from _converted(lines, "keys", keys)
 
 
-def _csv_records(
+def _csv_batches(
     name: str, reader: LineReader, form: CsvFormat, options: Namespace, shown: KeyFormat | None
-) -> Iterator[_Line]:
-    """The rows of a CSV file. If one is bad, none is sent."""
+) -> tuple[Iterator[Lines], Callable[[Sequence[int]], list[int]]]:
+    """The rows of a CSV file, numbered from 1, and what finds the lines of such numbers.
+
+    If a row is bad, none is sent.
+    """
+    from pabal.rows import changes
+    from pabal.rows.column_types import type_named
+    from pabal.rows.csv_blocks import read_csv
+    from pabal.rows.file_rows import BadRowError
+    from pabal.tables.text_files import csv_keys
+
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
     padded = shown.padded_fields if shown else ()
-    table = CsvRows(reader, form, [name for name in key_fields if name not in padded])
-    for batch in _batches(table, reader):
-        table.observe([row for _, row in batch])
+    try:
+        table, kinds, texts = read_csv(reader, form, [n for n in key_fields if n not in padded])
+    except BadRowError as error:
+        raise PabalError(f"{error}; nothing was sent") from None
     for note in table.notes():
         print(f"warning: {name}: {note}", file=sys.stderr)
-    types = {column: kind or "text" for column, kind in table.kinds().items()}
     with user_errors():
-        _refuse_export(options, types)
-    write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
-    recipe = None if options.key is None else _keyed(options, types, shown)
-    for batch in _batches(table, reader) if form.types else ():  # Only these can refuse a cell.
-        _values(write, batch)
-    for batch in _batches(table, reader):
-        for (number, _), value in zip(batch, _values(write, batch), strict=True):
-            key = recipe and recipe.key_of(from_json(value))
-            yield number, {"value": value, "key": key, "headers": headers}
+        _refuse_export(options, kinds)
+    types = {column: type_named(kind) for column, kind in kinds.items()}
+    headers = [(changes.COLUMNS, changes.encode_columns(kinds))]
+    recipe = None if options.key is None else _keyed(options, kinds, shown)
+
+    def batches(count: int = 0) -> Iterator[Lines]:
+        for values in texts:
+            numbers = range(count + 1, (count := count + len(values)) + 1)
+            yield Lines(numbers, values, recipe and csv_keys(values, types, recipe), headers=headers)
+
+    def line_numbers(rows: Sequence[int]) -> list[int]:
+        lines = [0, *(reader.line for _ in islice(table.all_rows(reader), max(rows)))]
+        return [lines[row] for row in rows]
+
+    return batches(), line_numbers
 
 
 def _keyed(options: Namespace, columns: Collection[str], shown: KeyFormat | None) -> Recipe:
@@ -376,68 +459,38 @@ def _keyed(options: Namespace, columns: Collection[str], shown: KeyFormat | None
     return recipe
 
 
-def _batches(table: CsvRows, reader: LineReader) -> Iterator[list[tuple[int, Cells]]]:
-    """All rows, with the numbers of their lines."""
-    reader.seek(Place())
-    batch: list[tuple[int, Cells]] = []
-    start = 0
-    for row in table.rows(reader, is_complete=True):
-        if isinstance(row, BadRow):
-            raise _refusal(row)
-        batch.append((reader.line, row))
-        if reader.place.position - start > _BATCH_BYTES:
-            yield batch
-            batch, start = [], reader.place.position
-    yield batch
-
-
-def _values(write: Writer, batch: Sequence[tuple[int, Cells]]) -> list[bytes]:
-    bad: list[BadRow] = []
-    [values] = written([write], batch, bad)
-    if bad:
-        raise _refusal(bad[0])
-    return values
-
-
-def _refusal(row: BadRow) -> PabalError:
-    return PabalError(f"line {row.line}: {row.reason}; nothing was sent")
-
-
-def _send_lines(lines: Iterable[_Line], producer: Producer, options: Namespace) -> int:
+def _send_lines(
+    batches: Iterable[Lines],
+    line_numbers: Callable[[Sequence[int]], list[int]],
+    producer: Producer,
+    options: Namespace,
+) -> int:
     """Send lines until one fails; returns the number of records."""
     failures: dict[int, Exception] = {}
     sender = LineSender(producer, options.topic, failures.__setitem__)
-    number = 0
     beside = [sys.stdin] if options.file in (None, "-") else []
-    progress = Progress(lambda: f"{counted(number, 'record')} sent", beside=beside)
-    for number, record in lines:
-        if isinstance(record, Exception):
-            failures[number] = record
-            break
-        if options.partition is not None:
-            record["partition"] = options.partition
-        if options.header:
-            record["headers"] = [*options.header, *record.get("headers", ())]
-        sender.send(number, record)
-        if failures:
-            break
-        if number % _UPDATE_EVERY == 0:
-            progress.update()
-    # If the last line timed out, the time to wait for the cluster is used up.
-    sender.flush(0 if isinstance(failures.get(number), TimeoutError) else options.timeout)
-    progress.clear()
-    if failures:
-        raise PabalError(_report(failures, number, sender.delivered_count))
-    return sender.delivered_count
-
-
-def _report(failures: dict[int, Exception], last_read: int, delivered_count: int) -> str:
-    """The first failure, and what a user needs to know to send the remaining lines."""
-    first, *others = sorted(failures)
+    with progress_line(*beside) as show:
+        try:
+            for lines in batches:
+                chosen = lines.partition if options.partition is None else options.partition
+                headers = [*options.header, *lines.headers]
+                sender.send(lines._replace(partition=chosen, headers=headers))
+                if failures:
+                    break
+                show(None, f"{counted(sender.last_number, 'record')} sent")
+        except _BadLineError as error:
+            failures.update([error.args])
+        last = max([sender.last_number, *failures])
+        # If the last line timed out, the time to wait for the cluster is used up.
+        sender.flush(0 if isinstance(failures.get(last), TimeoutError) else options.timeout)
+    if not failures:
+        return sender.delivered_count
+    # The first failure, and what a user needs to know to send the remaining lines.
+    first, *others, last = line_numbers([*sorted(failures), last])
     also = f"; also failed: {_ranges(others)}" if others else ""
-    return (
-        f"line {first}: {failures[first]}{also}; stopped after line {last_read} with "
-        f"{counted(delivered_count, 'record')} delivered"
+    raise PabalError(
+        f"line {first}: {failures[min(failures)]}{also}; stopped after line {last} with "
+        f"{counted(sender.delivered_count, 'record')} delivered"
     )
 
 

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from pabal._base.arguments import whole
 from pabal.command.parser import did_you_mean
 from pabal.records import json_of_bytes, json_of_record
 from pabal.rows.file_rows import strict_json
@@ -20,17 +21,8 @@ _FIELDS = ("value", "key", "headers", "partition", "timestamp", "topic", "offset
 _SCALAR = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+')
 
 
-def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
-    """The arguments of `Producer.send` for one line of input.
-
-    Parameters
-    ----------
-    line : bytes
-        The line.
-    form : str
-        ``"lines"``, or ``"json"`` for the format of `json_of_record`.
-    separator : str, optional
-        What separates the key from the value in a plain line.
+def record_of(line: bytes) -> dict[str, Any]:
+    """The arguments of `Producer.send` for a line in the format of `json_of_record`.
 
     Raises
     ------
@@ -39,18 +31,9 @@ def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
 
     Examples
     --------
-    >>> record_of(b"ann:tea", "lines", ":")
-    {'value': b'tea', 'key': b'ann'}
-    >>> record_of(b'{"key": "ann", "value": "tea", "headers": {"from": "till"}}', "json", None)
+    >>> record_of(b'{"key": "ann", "value": "tea", "headers": {"from": "till"}}')
     {'value': b'tea', 'key': b'ann', 'headers': [('from', b'till')]}
     """
-    if form == "lines":
-        if separator is None:
-            return {"value": line}
-        key, found, value = line.partition(separator.encode())
-        if not found:
-            raise ValueError(f"no key separator {separator!r}: expected KEY{separator}VALUE")
-        return {"value": value, "key": key}
     try:
         document = strict_json(line.decode())
     except UnicodeDecodeError as error:
@@ -93,7 +76,7 @@ def _number_of(value: object, name: str) -> int:
     digits = str(value).removesuffix(".0")
     if not digits.isdecimal():
         raise ValueError(f'"{name}" must be a whole number, 0 or more, not {json.dumps(value)}')
-    return int(digits)
+    return whole(int(digits), name)
 
 
 def _bytes_of(value: Any) -> bytes | None:

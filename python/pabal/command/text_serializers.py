@@ -60,9 +60,9 @@ def registry_of(options: Namespace) -> str | None:
 
 
 def serializers_of(options: Namespace) -> dict[str, Serializer]:
-    """Return the arguments of a producer that these options ask for."""
-    names = {f"{part}_serializer": getattr(options, f"{part}_serializer") for part in _PARTS}
-    return {option: partial(_stored, name) for option, name in names.items() if name}
+    """Return the serializers that these options choose for "key" and "value"."""
+    names = {part: getattr(options, f"{part}_serializer") for part in _PARTS}
+    return {part: partial(_stored, name) for part, name in names.items() if name}
 
 
 def _stored(name: str, typed: bytes | str | None) -> bytes | None:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
-from typing import Any, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
-from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.protobuf_types import message_fields
+
+if TYPE_CHECKING:  # It is slow to import, and `framed` does not need it.
+    from pabal.registry_client import RegistryClient
 
 Part = Literal["key", "value"]
 
@@ -82,6 +84,8 @@ class Decoder:
     """
 
     def __init__(self, registry: str | RegistryClient, topic: str = "") -> None:
+        from pabal.registry_client import RegistryClient
+
         if not isinstance(registry, str | RegistryClient):
             kind = type(registry).__name__
             raise TypeError(f"registry must be a URL or a RegistryClient, not {kind}")
@@ -107,6 +111,8 @@ class Decoder:
             text = to_json(value if kind == "AVRO" else _fields_of(value))
             return Decoded(text.encode(), _FORMATS[kind], schema_id, value)
         except Exception as error:  # The libraries raise all kinds of errors for damaged data.
+            from pabal.registry_client import RegistryError, RegistryUnavailableError
+
             reason = str(error) or type(error).__name__
             if isinstance(error, RegistryUnavailableError):
                 self._outage = reason

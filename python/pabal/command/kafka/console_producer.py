@@ -12,7 +12,7 @@ from pabal._client.client_config import PRODUCER
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.kafka.line_reader import LineReader
 from pabal.command.kafka.tool import ToolParser, class_named, servers_of
-from pabal.command.line_sender import LineSender
+from pabal.command.line_sender import LineSender, lines_of
 from pabal.command.parser import whole
 from pabal.errors import PabalError
 from pabal.producer import Producer
@@ -53,7 +53,7 @@ def main(arguments: Sequence[str]) -> int:
                 # Without the cluster or the topic, every line would wait and then fail.
                 producer.partitions_for(properties["topic"])
             try:
-                sender.send(number, reader.record_of(line, number))
+                sender.send(lines_of([number], [reader.record_of(line, number)]))
             except PabalError:
                 sender.flush(None)
                 raise
