@@ -192,13 +192,14 @@ class LineReader:
                 self._checksum = zlib.crc32(line, self._checksum)
                 yield line
 
-    def texts(self) -> Iterator[bytes]:
+    def texts(self, *, starts_small: bool = False) -> Iterator[bytes]:
         """Yield many whole lines at a time, unchanged or converted to UTF-8. Then `seek` again.
 
         It counts no lines, so a `ValueError` does not say where; `lines` can find that out.
         """
         parts: Iterable[bytes] = iter(partial(self._file.read, _TEXT_BYTES), b"")
-        parts = chain([self._rest + self._file.read(_TEXT_BYTES)], parts)
+        first = self._rest + self._file.read(_TEXT_BYTES // (16 if starts_small else 1))
+        parts = chain([first], parts)
         if self.encoding != "utf-8":
             parts = map(str.encode, codecs.iterdecode(parts, self.encoding))
         held: list[memoryview] = []

@@ -210,8 +210,11 @@ LOOSE = [
     Spelling("boolean", _answer, _answer),
     *(_moment(kind, convention, True) for kind in _TIMES for convention in _DAYS),
 ]
+# Whatever fits a float fits a decimal, which is quicker to tell.
+_WIDEST = [one for one in (*SPELLINGS, *LOOSE) if one.kind != "float64"]
 
 
+@lru_cache(maxsize=64)
 def family_of(kind: str) -> str:
     """Return "number" or "moment" for such a type, and any other type itself."""
     if re.fullmatch(r"(int|float|decimal)[\d(), ]*", kind):
@@ -231,4 +234,4 @@ def looks_like(cell: str) -> str:
         return ""
     if re.match(r"[A-Z]{3}-?\d|.*\d[A-Z]{3}$|\W*\d+(\.|[eE]\d+)$", cell):  # A code, or a rank.
         return ""
-    return next((family_of(one.kind) for one in (*SPELLINGS, *LOOSE) if one.fits(cell)), "")
+    return next((family_of(one.kind) for one in _WIDEST if one.fits(cell)), "")

@@ -83,7 +83,8 @@ def observe_blocks(table: CsvRows, reader: LineReader) -> None:
     columns = list(table.columns.values())
     ranges = [CellRanges() for _ in columns]
     typed = table.layout.typed if table.layout else ()
-    for block in blocks_of(table, reader):
+    # A few rows show most columns of text, whose other cells then need no look.
+    for block in blocks_of(table, reader, starts_small=True):
         samples = [
             block.samples(at, ranges[at]) if column.is_open or (at == 0 and 0 in typed) else []
             for at, column in enumerate(columns)
@@ -97,7 +98,9 @@ def observe_blocks(table: CsvRows, reader: LineReader) -> None:
                 raise IrregularFileError("a row is not data")
 
 
-def blocks_of(table: CsvRows, reader: LineReader) -> Iterator[CsvBlock]:
+def blocks_of(
+    table: CsvRows, reader: LineReader, *, starts_small: bool = False
+) -> Iterator[CsvBlock]:
     """Yield all rows below the header, or raise a `ValueError` if one is not regular."""
     layout = table.layout
     if layout is None or layout.is_spaced or layout.delimiter not in ",;|\t":
@@ -107,16 +110,16 @@ def blocks_of(table: CsvRows, reader: LineReader) -> Iterator[CsvBlock]:
         reader.text(line)
     reader.seek(reader.place)
     syntax = layout.delimiter, len(layout.names), layout.quotes_all, table.null_values
-    for text in _whole_rows(reader):
+    for text in _whole_rows(reader.texts(starts_small=starts_small)):
         if (block := CsvBlock.split(text, *syntax)) is None:
             raise IrregularFileError("a row has stray quotes, or another number of cells")
         yield block
 
 
-def _whole_rows(reader: LineReader) -> Iterator[bytes]:
+def _whole_rows(texts: Iterator[bytes]) -> Iterator[bytes]:
     """Yield texts that do not end within quotes."""
     rest = b""
-    for lines in reader.texts():
+    for lines in texts:
         end = len(text := rest + lines)
         quote_count = text.count(b'"') if b'"' in text else 0
         while quote_count % 2:
