@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import groupby, islice
 from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal.errors import KafkaError
 from pabal.producer import BulkDelivery, Producer, core_of, partitions_of, traced
 
-__all__ = ["LineSender", "Lines", "lines_of"]
+__all__ = ["LineSender", "Lines", "runs_of"]
 
 _INDEX = re.compile(r" \(at index \d+; .*\)$")  # Of a record within one call of the core.
 
@@ -27,23 +28,29 @@ class Lines(NamedTuple):
     partition: int | None = None
     headers: Sequence[tuple[str, bytes | None]] = ()
 
-    def first(self, count: int) -> Lines:
-        """Return the first lines."""
-        keys, times = self.keys and self.keys[:count], self.timestamps and self.timestamps[:count]
-        return Lines(self.numbers[:count], self.values[:count], keys, times, *self[4:])
+    def cut(self, part: slice) -> Lines:
+        """Return some of the lines."""
+        keys, times = self.keys and self.keys[part], self.timestamps and self.timestamps[part]
+        return Lines(self.numbers[part], self.values[part], keys, times, *self[4:])
 
 
-def lines_of(numbers: Sequence[int], records: Sequence[Mapping[str, Any]]) -> Lines:
-    """Return the lines for arguments of `Producer.send` that differ only in key, value and time."""
-    first = records[0]
-    return Lines(
-        numbers,
-        [record["value"] for record in records],
-        [record.get("key") for record in records],
-        [record["timestamp"] for record in records] if "timestamp" in first else None,
-        first.get("partition"),
-        first.get("headers") or (),
-    )
+def runs_of(numbers: Iterable[int], records: Iterable[Mapping[str, Any]]) -> Iterator[Lines]:
+    """Yield the lines for arguments of `Producer.send`, together where they can be."""
+    numbers = iter(numbers)
+    for (partition, headers, has_times), run in groupby(records, _shared):
+        some = list(run)
+        yield Lines(
+            list(islice(numbers, len(some))),
+            [record["value"] for record in some],
+            [record.get("key") for record in some],
+            [record["timestamp"] for record in some] if has_times else None,
+            partition,
+            headers or (),
+        )
+
+
+def _shared(record: Mapping[str, Any]) -> tuple[int | None, Any, bool]:
+    return record.get("partition"), record.get("headers"), "timestamp" in record
 
 
 class LineSender:
@@ -64,6 +71,7 @@ class LineSender:
     >>> sender = LineSender(producer, "orders", lambda number, error: print("line", number))
     >>> sender.send(Lines([1, 2], [b"tea", bytes(2_000_000)]))
     line 2
+    1
     >>> sender.flush(10)
     >>> sender.delivered_count
     1
@@ -79,8 +87,8 @@ class LineSender:
         self._on_failure = on_failure
         self._pending: deque[tuple[Sequence[int], BulkDelivery]] = deque()
 
-    def send(self, lines: Lines) -> None:
-        """Send lines, up to the first that the producer refuses."""
+    def send(self, lines: Lines) -> int:
+        """Send lines, up to the first that the producer refuses. Return how many it has taken."""
         numbers, values, keys, times, partition, headers = lines
         producer, topic, delivery = self._producer, self._topic, _core.ordered_delivery()
         self._pending.append((numbers, delivery))
@@ -89,13 +97,14 @@ class LineSender:
             places = partitions_of(producer, topic, keys, values, partition)
             with traced(producer, topic, len(values), list(headers)) as all_headers:
                 lists = values, keys, places, times, all_headers
-                core_of(producer).send_chunk(topic, *lists, None, None, delivery)
+                core_of(producer).send_chunk(topic, *lists, None, list, delivery)
         except (KafkaError, TimeoutError, ValueError) as error:
             error.args = (_INDEX.sub("", str(error)),)
             self.last_number = numbers[len(delivery)]
             self._on_failure(self.last_number, error)
         while self._pending and self._pending[0][1].done():
             self._settle(*self._pending.popleft())
+        return len(delivery)
 
     def flush(self, timeout: float | None) -> None:
         """Wait for all deliveries. Lines that are not acknowledged in time count as failed."""

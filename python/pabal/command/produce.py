@@ -6,7 +6,7 @@ import shutil
 import sys
 from argparse import ArgumentTypeError, Namespace
 from codecs import BOM_UTF8
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from io import BufferedReader
 from itertools import chain, compress, groupby, islice, repeat
@@ -19,7 +19,7 @@ from pabal._client.client_config import PRODUCER
 from pabal._requests import Client
 from pabal.command.clients import add_producer_options, given_settings, open_producer
 from pabal.command.connection import connected, security_settings, servers_of, user_errors
-from pabal.command.line_sender import Lines, LineSender, lines_of
+from pabal.command.line_sender import Lines, LineSender, runs_of
 from pabal.command.parser import CommandParser, partition
 from pabal.command.terminal import print_json
 from pabal.command.text_serializers import (
@@ -252,12 +252,12 @@ def _key_format(options: Namespace) -> KeyFormat | None:
 
 def _converted(lines: Lines, part: str, results: Iterable[Any]) -> Iterator[Lines]:
     """The lines with these as their keys or values, up to the first for which that fails."""
-    found: list[Any] = []
+    found: Any = []
     try:
         found += results
     except (KafkaError, TimeoutError, ValueError) as error:
         if found:
-            yield lines.first(len(found))._replace(**{part: found})
+            yield lines.cut(slice(len(found)))._replace(**{part: found})
         raise _BadLineError(lines.numbers[len(found)], error) from None
     yield lines._replace(**{part: found})
 
@@ -267,7 +267,7 @@ def _serialized(
 ) -> Iterator[Lines]:
     for lines in batches:
         given = getattr(lines, f"{part}s") or [None] * len(lines.values)
-        stored = (None if one is None else serialized(serializer, one, topic, part) for one in given)
+        stored = (serialized(serializer, one, topic, part) for one in given)
         yield from _converted(lines, f"{part}s", stored)
 
 
@@ -353,7 +353,7 @@ def _split(batches: Iterable[Lines], separator: str) -> Iterator[Lines]:
         keys, found, values = parts[0::3], parts[1::3], parts[2::3]
         count = len(found) if all(found) else found.index(b"")
         if count:
-            yield Lines(lines.numbers, values, keys).first(count)
+            yield Lines(lines.numbers, values, keys).cut(slice(count))
         if count < len(found):
             error = ValueError(f"no key separator {separator!r}: expected KEY{separator}VALUE")
             raise _BadLineError(lines.numbers[count], error)
@@ -362,15 +362,9 @@ def _split(batches: Iterable[Lines], separator: str) -> Iterator[Lines]:
 def _of_dump(batches: Iterable[Lines]) -> Iterator[Lines]:
     from pabal.command.records import record_of
 
-    def shared(record: Mapping[str, Any]) -> object:
-        return record.get("partition"), record.get("headers"), "timestamp" in record
-
     for lines in batches:
         for parsed in _converted(lines, "values", map(record_of, lines.values)):
-            numbers = iter(parsed.numbers)
-            for _, run in groupby(parsed.values, shared):
-                records = list(run)
-                yield lines_of(list(islice(numbers, len(records))), records)
+            yield from runs_of(parsed.numbers, parsed.values)
 
 
 def _keyed_json(
@@ -436,7 +430,8 @@ def _csv_batches(
     def batches(count: int = 0) -> Iterator[Lines]:
         for values in texts:
             numbers = range(count + 1, (count := count + len(values)) + 1)
-            yield Lines(numbers, values, recipe and csv_keys(values, types, recipe), headers=headers)
+            keys = csv_keys(values, types, recipe) if recipe else None
+            yield Lines(numbers, values, keys, headers=headers)
 
     def line_numbers(rows: Sequence[int]) -> list[int]:
         lines = [0, *(reader.line for _ in islice(table.all_rows(reader), max(rows)))]

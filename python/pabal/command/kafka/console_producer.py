@@ -5,14 +5,15 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Iterator, Sequence
-from typing import Any
+from io import BufferedReader
+from typing import Any, cast
 
 from pabal._base.arguments import INT64
 from pabal._client.client_config import PRODUCER
 from pabal.command.client_properties import properties_of, settings_of
 from pabal.command.kafka.line_reader import LineReader
 from pabal.command.kafka.tool import ToolParser, class_named, servers_of
-from pabal.command.line_sender import LineSender, lines_of
+from pabal.command.line_sender import LineSender, runs_of
 from pabal.command.parser import whole
 from pabal.errors import PabalError
 from pabal.producer import Producer
@@ -30,6 +31,7 @@ _SETTINGS = {
     ("--retry-backoff-ms",): "retry_backoff_ms",
     ("--timeout",): "linger_ms",
 }
+_BLOCK_BYTES = 64 << 10
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -48,15 +50,21 @@ def main(arguments: Sequence[str]) -> int:
 
     with Producer(servers_of(options, settings), **settings) as producer:
         sender = LineSender(producer, properties["topic"], report)
-        for number, line in enumerate(_lines(prompt=is_typed and sys.stdout.isatty()), 1):
-            if number == 1:
+        blocks, start = _lines(prompt=is_typed and sys.stdout.isatty()), 1
+        for block in ([line] for some in blocks for line in some) if options.sync else blocks:
+            if start == 1:
                 # Without the cluster or the topic, every line would wait and then fail.
                 producer.partitions_for(properties["topic"])
+            numbers = range(start, start := start + len(block))
+            records: list[dict[str, Any]] = []
             try:
-                sender.send(lines_of([number], [reader.record_of(line, number)]))
-            except PabalError:
-                sender.flush(None)
-                raise
+                records += map(reader.record_of, block, numbers)
+            finally:  # The lines before a bad one are sent.
+                for lines in runs_of(numbers, records):
+                    while lines.values:
+                        lines = lines.cut(slice(sender.send(lines) + 1, None))
+                if len(records) < len(block):
+                    sender.flush(None)
             if options.sync or is_typed:
                 sender.flush(None)
         sender.flush(None)
@@ -91,11 +99,18 @@ def _settings(options: argparse.Namespace) -> dict[str, Any]:
     return settings
 
 
-def _lines(*, prompt: bool) -> Iterator[bytes]:
-    """The lines of the standard input. In Java, a carriage return alone ends a line, too."""
+def _lines(*, prompt: bool) -> Iterator[list[bytes]]:
+    """The lines of the standard input as they arrive. In Java, a carriage return ends one, too."""
+    held: list[bytes] = []
     while True:
         if prompt:
             print(">", end="", flush=True)
-        if not (data := sys.stdin.buffer.readline()):
+        data = cast(BufferedReader, sys.stdin.buffer).read1(_BLOCK_BYTES)
+        end = data.rfind(b"\n") + 1
+        if end or not data:
+            if lines := b"".join([*held, data[:end]]).splitlines():
+                yield lines
+            held.clear()
+        if not data:
             return
-        yield from data.splitlines()
+        held.append(data[end:])
