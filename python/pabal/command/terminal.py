@@ -1,17 +1,15 @@
-"""Output of the command line: tables, JSON, colours, progress and errors."""
+"""Output of the command line: tables, JSON, colours and errors."""
 
 from __future__ import annotations
 
 import os
 import sys
-import time
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
 
 from pabal.display import aligned, printable, size_text
 
 __all__ = [
-    "Progress",
     "coloured",
     "confirm",
     "confirmed",
@@ -125,43 +123,3 @@ def print_descriptions(
             print()
         print_one(document)
     return 0
-
-
-class Progress:
-    """A line on the terminal that shows the progress of long work, on the standard error.
-
-    Parameters
-    ----------
-    show : callable
-        Returns the line.
-    every : float
-        Seconds between two updates.
-    beside : sequence of TextIO
-        Streams that the command reads or writes; if one is a terminal, the line is not shown,
-        because it would appear in the middle of them.
-
-    Examples
-    --------
-    >>> progress = Progress(lambda: "7 records", 0.5)
-    >>> progress.update()
-    >>> progress.clear()
-    """
-
-    def __init__(
-        self, show: Callable[[], str], every: float = 0.5, *, beside: Sequence[TextIO] = ()
-    ) -> None:
-        self._visible = sys.stderr.isatty() and not any(one.isatty() for one in beside)
-        self._show = show
-        self._every = every
-        self._next = time.monotonic() + every
-
-    def update(self) -> None:
-        """Show the line again, unless the last update was a moment ago."""
-        if self._visible and (now := time.monotonic()) >= self._next:
-            self._next = now + self._every
-            print(f"\r\x1b[K{self._show()}", end="", file=sys.stderr, flush=True)
-
-    def clear(self) -> None:
-        """Remove the line."""
-        if self._visible:
-            print("\r\x1b[K", end="", file=sys.stderr, flush=True)
