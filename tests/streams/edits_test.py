@@ -304,6 +304,13 @@ def test_other_edits_and_new_fields_go_on(report, before, after):
     run_stream(report, *(after or [before]))
 
 
+def test_the_run_after_a_reset_deletes_the_groups_of_a_stream_that_are_gone(report):
+    run_stream(report, total, lambda sales, out: sales.to(out)).reset()
+    run_stream(report, above(100), lambda sales, out: sales.to(out))
+    assert report.sums() == {"a": 500}
+    assert len(report.cluster.topic(f"{report.out}1").read()) == 6
+
+
 def test_another_version_of_python_is_no_edit(report, monkeypatch):
     run_stream(report, above(0))
     monkeypatch.setattr(edits, "_PYTHON", "2.7")

@@ -110,7 +110,12 @@ def test_groups_without_nulls_keep_their_key(by, key):
     [
         (lambda joined, _: joined.filter(record.key == "west"), "west"),
         (lambda joined, _: joined.group_by(k=record.key).agg(col("size").sum()), "west"),
-        (lambda joined, firms: full(joined, sizes(firms), left_on="region", suffix="_2"), "west"),
+        (
+            lambda joined, firms: full(
+                joined, sizes(firms.filter(col("id") == 1)), left_on="region", suffix="_2"
+            ),
+            "west",
+        ),
         (lambda joined, firms: firms.join(joined, on="region", suffix="_2"), '{"id":3}'),
     ],
 )

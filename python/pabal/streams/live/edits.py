@@ -53,18 +53,19 @@ class Branch:
 
         self.stores = {store.name: store.definition for store in own}
         self.sources = topics_of("source")
-        self.outputs = topics_of("sink")
-        self.output_keys = {
+        sinks = [node for node in nodes if node.kind == "sink"]
+        of_events = {node.topic for node in sinks if not node.shape.is_table}
+        # The topics to which it writes only tables, with their keys.
+        self.outputs = {
             topics[node.topic].name: ", ".join(f"{one.name}: {one.type}" for one in node.shape.key)
-            for node in nodes
-            if node.kind == "sink" and node.topic is not None
+            for node in sinks
+            if node.topic is not None and node.topic not in of_events
         }
         self.repartitions = topics_of("receive")
         self.changelogs = [topics[one.changelog].name for one in own if one.changelog is not None]
-        self.is_of_tables = all(node.shape.is_table for node in nodes if node.written is not None)
-        # The labels of the results that depend on state, by their digests.
+        # The digests of the results that depend on state.
         self.results = {
-            defined.digests[node.written]: node.label
+            defined.digests[node.written]
             for node in nodes
             if node.written is not None and _is_stored_result(node)
         }
@@ -75,30 +76,28 @@ class Branch:
             if (outline := _lasting(defined, node))
         }
 
-    def obstacle(self, clients: Clients) -> str | None:
+    def obstacle(self, clients: Clients, *, is_reset: bool) -> str | None:
         """Return why its results cannot be computed again from its sources, if they cannot."""
-        for node in self._nodes:
+        for node in () if is_reset else self._nodes:
             if node.written is not None and not node.shape.is_table:
                 return f"{node.label} yields a stream, whose events must not be repeated"
             if node.label.startswith("peek("):
                 return f"{node.label} would see all rows again"
-        if len(self.changelogs) < len(self.stores):
+        if len(self.changelogs) < len(self.stores) and not is_reset:
             return "a table has everywhere=True"
         return next(filter(None, (_loss_in(clients, topic) for topic in self.sources)), None)
 
-    def changed_results(self, listing: ProgramTopic) -> list[str]:
-        """Return the labels of the results that differ from those of the version that ran last."""
+    def has_changed(self, listing: ProgramTopic) -> bool:
+        """Return whether its results differ from those of the version that ran last."""
         earlier, stores = listing.version, {one.name: one.definition for one in listing.stores}
         if earlier is None:  # Its release has listed only the stores.
-            is_same = all(stores.get(name, own) == own for name, own in self.stores.items())
-            return [] if is_same else list(self.results.values())
-        if not (
+            return any(stores.get(name, own) != own for name, own in self.stores.items())
+        has_run = (
             {*self.sources} & {*earlier.sources}
             or self.stores.keys() & stores.keys()
-            or listing.outputs.keys() & self.outputs
-        ):
-            return []  # It starts from the beginning anyway.
-        return [label for digest, label in self.results.items() if digest not in earlier.results]
+            or listing.outputs.keys() & self.outputs.keys()
+        )
+        return bool(has_run and self.results - {*earlier.results})
 
     def edited(self, listing: ProgramTopic) -> set[str]:
         """Return those of the `outlines` that the version that ran last did not have."""
@@ -111,7 +110,7 @@ class Branch:
         # Up to format 8, there are only digests, which also change when a topic gains a column.
         now, before = self._defined.inferred, listing.inferred
         has_grown = any(now[topic] != before[topic] for topic in now.keys() & before.keys())
-        if not has_grown and self.changed_results(listing):
+        if not has_grown and self.has_changed(listing):
             return {*self.outlines}
         stores = self._defined.plan.stores
         keeping = (one for one in self._nodes if one.kind in _KEEP_ROWS and one.written is not None)
@@ -140,12 +139,17 @@ class Edit:
         offsets = {} if listing.is_new else clients.admin.list_group_offsets(defined.plan.id)
         read = {at.topic for at, offset in offsets.items() if offset} - {*listing.topics}
         missed = missed_deletions(clients, defined.plan) if read else set()
+        # It reads everything again anyway, so it can find the rows of its outputs that are gone.
+        is_reset = (
+            not (read or listing.stores) and clients.settings["auto_offset_reset"] == "earliest"
+        )
         for branch in self.branches:
             causes = dict(_causes(branch, listing, read, missed))
-            is_due = causes or branch.changed_results(listing)
+            is_due = causes or branch.has_changed(listing)
             if not is_due or not all(map(clients.has_topic, branch.sources)):
                 continue
-            if (obstacle := branch.obstacle(clients)) is None:
+            has_rows = not listing.outputs.keys().isdisjoint(branch.outputs)
+            if (obstacle := branch.obstacle(clients, is_reset=is_reset and has_rows)) is None:
                 self.recomputed.append(branch)
                 self.outdated += [branch] * bool(causes)
             elif not clients.settings["keep_results"]:

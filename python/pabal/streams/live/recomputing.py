@@ -97,10 +97,10 @@ class Recomputation:
         """Return the outputs of tables that the program has not listed yet, before it writes."""
         listed = self._listing.outputs
         return {
-            topic: Output(not any(self._ends(topic)), key=branch.output_keys[topic])
+            topic: Output(not any(self._ends(topic)), key=key)
             for branch in self._edit.branches
-            for topic in branch.outputs
-            if topic not in listed and branch.is_of_tables
+            for topic, key in branch.outputs.items()
+            if topic not in listed
         }
 
     def record(self, outputs: dict[str, Output]) -> None:
@@ -123,9 +123,7 @@ class Recomputation:
         return bool(self._edit.recomputed or self._unswept())
 
     def _unswept(self) -> dict[str, Output]:
-        written = {
-            topic for one in self._edit.branches if one.is_of_tables for topic in one.outputs
-        }
+        written = {topic for one in self._edit.branches for topic in one.outputs}
         outputs = self._listing.outputs.items()
         return {topic: one for topic, one in outputs if one.stale_before and topic in written}
 
@@ -155,7 +153,7 @@ class Recomputation:
     def _empty_rekeyed_outputs(self) -> None:
         """Delete rows first where the key changes, as a reader cannot hold rows with two keys."""
         for branch in self._edit.recomputed:
-            for topic, key in branch.output_keys.items():
+            for topic, key in branch.outputs.items():
                 output = self._listing.outputs.get(topic)
                 if output is None or output.key == key:
                     continue

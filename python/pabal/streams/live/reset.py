@@ -64,7 +64,9 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
     listing = ProgramTopic(clients, plan.id, existing)
     internal = {*listing.topics, *(topic.name for topic in internal_topics(plan))}
     # The listing goes last, so that a reset that was interrupted can be repeated.
-    topics = [name for name in (*sorted(internal), listing.name) if name in existing]
+    is_left_by_reset = listing.outputs and not listing.stores
+    names = sorted(internal) if is_left_by_reset else [*sorted(internal), listing.name]
+    topics = [name for name in names if name in existing]
     found = Leftovers(
         tuple(sorted(admin.list_group_offsets(plan.id))),
         tuple(topics),
@@ -77,7 +79,7 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
     for folder in found.folders:
         shutil.rmtree(folder)
     delete_topics(clients, topics)
-    if (version := listing.version) and (outputs := listing.outputs):
+    if not is_left_by_reset and (version := listing.version) and (outputs := listing.outputs):
         # So that the next start deletes the rows of these outputs that it does not compute again.
         creation.create(clients, listing.name, PARTITIONS, TOPIC_CONFIG)
         anew = ProgramTopic(clients, plan.id, set())
