@@ -64,7 +64,8 @@ def test_plan_run_and_reset(run: Run, topics: Topics, tmp_path: Path) -> None:
     assert len(topics.values("copies")) == 5
     assert "sums      kept" in run(f"plan {LEDGER}")
     refusal = run(f"plan {PROGRAMS}:retyped", 1)
-    assert "sums      incompatible" in refusal and "pabal: the state sums would be lost" in refusal
+    assert "sums incompatible" in " ".join(refusal.split())
+    assert "pabal: the state sums would be lost" in refusal
 
     planned = run(f"reset {LEDGER} --dry-run {state}")
     assert "would remove the topic ledger-sums-changelog\n" in planned

@@ -250,7 +250,7 @@ class Recomputation:
         return False
 
     def _ends(self, topic: str) -> list[int]:
-        if not self._clients.has_topic(topic):
+        if topic not in self._clients.admin.list_topics():
             return []
         return [end or 0 for _, end in sorted(self._clients.admin.list_offsets(topic).items())]
 
