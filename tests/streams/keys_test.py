@@ -191,7 +191,7 @@ def test_object_keys_that_come_after_the_start_stop_the_join(cluster):
     for topic in ("orders", "customers"):
         cluster.create_topic(topic)
     with (
-        pytest.raises(Exception, match="its join cannot compare"),
+        pytest.raises(Exception, match="read both sides with key="),
         joined().start(cluster) as running,
     ):
         with cluster.producer() as producer:
