@@ -26,6 +26,8 @@ def key_bytes(key: object) -> bytes | None:
     >>> key_bytes("UA"), key_bytes(7), key_bytes({"day": 1, "gate": "B"})
     (b'UA', b'7', b'{"day":1,"gate":"B"}')
     """
+    if type(key) is str:
+        return key.encode()
     data = key_data(key)
     if isinstance(data, bytes | bytearray | memoryview):
         return bytes(data)

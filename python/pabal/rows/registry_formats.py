@@ -60,7 +60,9 @@ def framed(record: Encoded, part: Part) -> tuple[int | uuid.UUID, bytes, int] | 
     data = getattr(record, part)
     if data is None:
         return None
-    return frame_in((dict(record.headers).get(SCHEMA_IDS[part]) or b"") + data)
+    if headers := record.headers:
+        data = (dict(headers).get(SCHEMA_IDS[part]) or b"") + data
+    return frame_in(data)
 
 
 def has_schema_id(data: bytes) -> bool:
@@ -94,7 +96,8 @@ class Decoder:
         self._types: dict[int | uuid.UUID, str] = {}
         self._unknown: dict[int | uuid.UUID, str] = {}
         self._outage = ""
-        self._readers: dict[str, Callable[[bytes], object]] = {}
+        self._readers: dict[str, Callable[[bytes], Any]] = {}
+        self._parsers: dict[bytes, Callable[[bytes], object]] = {}  # By id and message indexes.
 
     def decode(self, record: Encoded, part: Part) -> Decoded | None:
         """Return None for a part without a schema's id, or raise a `ValueError` with the reason."""
@@ -127,7 +130,16 @@ class Decoder:
             return from_json(data[prefix_bytes:])
         if kind not in self._readers:
             self._readers[kind] = self._reader(kind)
-        return self._readers[kind](data)
+        value = self._readers[kind](data)
+        if kind == "PROTOBUF" and prefix_bytes == 5 and _is_usual(prefix := _prefix_of(data)):
+            self._parsers[prefix] = type(value).FromString
+        return value
+
+    def known_message(self, data: bytes) -> object:
+        """Parse Protobuf of a type that `deserialize` has met; return None for other data."""
+        if len(data) > 5 and (parse := self._parsers.get(prefix := _prefix_of(data))):
+            return parse(data[len(prefix) :])
+        return None
 
     def type_of(self, schema_id: int | uuid.UUID) -> str:
         """Return AVRO, PROTOBUF or JSON."""
@@ -145,6 +157,16 @@ class Decoder:
         if kind == "AVRO":
             return AvroExtension(registry=self.registry, subject=self._subject)
         return ProtobufDeserializer(registry=self.registry)
+
+
+def _prefix_of(data: bytes) -> bytes:
+    """Return the id, the number of message indexes in zigzag encoding, and a byte for each."""
+    return data[: 6 + data[5] // 2]
+
+
+def _is_usual(prefix: bytes) -> bool:
+    """Return whether the number is not negative, and it and each index fit into one byte."""
+    return prefix[5] % 2 == 0 and prefix[5:].isascii()
 
 
 def _fields_of(message: Any) -> object:

@@ -29,7 +29,7 @@ from pabal._base.record_codec import Cursor, Malformed
 from pabal.registry_client import References, RegisteredSchema, RegistryClient, is_json_text
 from pabal.schemas.avro_aliases import Aliases
 from pabal.schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
-from pabal.schemas.avro_values import fitted
+from pabal.schemas.avro_values import Fitter
 from pabal.schemas.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
 from pabal.schemas.schema_imports import (
     add_protobuf_file,
@@ -96,14 +96,14 @@ class AvroSerializer(SchemaSerializer):
         self._schema = _parsed_avro(schema, self._imports)
         self._named: dict[str, Any] = {}
         self._avro.parse_schema(self._schema, self._named)
+        self._fitter = Fitter(self._schema, self._named)
         self._is_raw = is_bytes(self._schema) and (schema_id is not None or registry is not None)
 
     def _encode(self, data: Any) -> bytes:
         if self._is_raw and isinstance(data, bytes | bytearray | memoryview):
             return without_length(bytes(data))
         out = io.BytesIO()
-        value = fitted(data, self._schema, self._named)
-        self._avro.schemaless_writer(out, self._schema, value, strict=True)
+        self._avro.schemaless_writer(out, self._schema, self._fitter.fitted(data), strict=True)
         return out.getvalue()
 
 
@@ -362,6 +362,7 @@ class ProtobufDeserializer(SchemaDeserializer):
             raise TypeError("ProtobufDeserializer() needs message_type, schemas or registry")
         self._factory = library("google.protobuf.message_factory", "protobuf")
         self._type: Any = message_type
+        self._classes: dict[tuple[Any, tuple[int, ...]], Any] = {}  # By file and path.
 
     def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
         if self._registry is not None:
@@ -372,13 +373,18 @@ class ProtobufDeserializer(SchemaDeserializer):
         if written is None:
             return self._type.FromString(data)
         path, data = _read_indexes(data)
+        if (kind := self._classes.get((written, path))) is None:
+            kind = self._classes[written, path] = self._class_at(written, path)
+        return kind.FromString(data)
+
+    def _class_at(self, written: Any, path: tuple[int, ...]) -> Any:
         kind: Any = written
         if not isinstance(written, type):
             kind = self._factory.GetMessageClass(_message_at(written, path))
         wanted = self._type or kind
         if wanted is not kind and wanted.DESCRIPTOR.full_name != kind.DESCRIPTOR.full_name:
             raise ValueError(f"expected a {wanted.__name__}, not {kind.__name__}")
-        return wanted.FromString(data)
+        return wanted
 
 
 def has_record_schema(serializer: object) -> bool:
@@ -489,22 +495,22 @@ def _messages_in(owner: Any) -> list[Any]:
     return list(owner.message_types_by_name.values())
 
 
-def _read_indexes(data: bytes) -> tuple[list[int], bytes]:
+def _read_indexes(data: bytes) -> tuple[tuple[int, ...], bytes]:
     if data.startswith(b"\0"):  # The first message, as in nearly every record.
-        return [0], data[1:]
+        return (0,), data[1:]
     cursor = Cursor(data)
     try:
-        path = [cursor.varint() for _ in range(cursor.varint())]
+        path = tuple(cursor.varint() for _ in range(cursor.varint()))
     except Malformed:
         raise ValueError("the path of the message is truncated") from None
     return path, data[cursor.at :]
 
 
-def _message_at(file: Any, path: list[int]) -> Any:
+def _message_at(file: Any, path: tuple[int, ...]) -> Any:
     found = file
     for index in path:
         messages = _messages_in(found)
         if not 0 <= index < len(messages):
-            raise ValueError(f"{file.name} has no message at {path}")
+            raise ValueError(f"{file.name} has no message at {list(path)}")
         found = messages[index]
     return found

@@ -49,6 +49,7 @@ class SchemaSerializer(ABC):
         self._references = references or {}
         self._imports = self._registry.imports(self._references) if self._registry else {}
         self._registered: dict[str, RegisteredSchema] = {}
+        self._prefixes: dict[tuple[str | None, Field], bytes] = {}
 
     def __call__(self, data: object) -> bytes | None:
         """Return ``data`` as bytes; None is a tombstone."""
@@ -61,7 +62,10 @@ class SchemaSerializer(ABC):
         payload = self._encode(data)
         if self._registry is None:
             return self._prefix + payload
-        return _ID + _id_bytes(self._schema_for(topic, field).id) + self._indexes + payload
+        if (prefix := self._prefixes.get((topic, field))) is None:
+            prefix = _ID + _id_bytes(self._schema_for(topic, field).id) + self._indexes
+            self._prefixes[topic, field] = prefix
+        return prefix + payload
 
     def with_headers(
         self, data: object, topic: str, field: Field = "value"

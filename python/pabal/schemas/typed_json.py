@@ -65,11 +65,13 @@ class SchemaWriter:
     def of_data(self, data: object) -> bytes:
         """Return the bytes for Python's values. A plain one stands for a record of one field."""
         names = self._format.field_names
-        if len(names) == 1 and isinstance(data, str | int | float | date | Decimal | UUID):
+        if len(names) == 1 and isinstance(data, (str, int, float, date, Decimal, UUID)):
             data = {names[0]: data}
-        with suppress(ValueError), _as_value_error():
+        try:
             if encoded := self._format.of_data(data):
                 return encoded
+        except Exception:  # The value may fit as JSON, which also has the clearer errors.
+            pass
         with _as_value_error():
             text = json_serializer(as_data(data)) or b"null"
         return self.of_json(text.decode())
