@@ -33,6 +33,7 @@ from pabal.tables.topic_schemas import Registry, TopicSchemas
 
 CHUNK_ROWS = 16_384
 _TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` refuses only rows with one.
+_COPIED = (Row, Record)
 
 Key = str | Sequence[str] | Callable[[Any], object] | None
 
@@ -171,6 +172,14 @@ class Recipe:
         key = {name: row[name] for name in self.key_fields}
         return self.encode_key(key if len(key) > 1 else next(iter(key.values()), None))
 
+    def key_among(self, row: object, fields: Mapping[str, Any]) -> bytes | None:
+        """Like `key_of`, for a row whose ``fields`` may hold any objects."""
+        if callable(self.key):
+            return self.encode_key(self.key(row))
+        if len(names := self.key_fields) == 1:
+            return self.encode_key(as_data(fields[names[0]]))
+        return self.key_of({name: as_data(fields[name]) for name in names})
+
     def encode_key(self, key: object) -> bytes | None:
         """Return the bytes of a key."""
         if self.key_serializer and key is not None:
@@ -247,27 +256,29 @@ def _record(
         key, moment = None, -1
         own: Headers = []
         kept: dict[Part, bytes | None] = {}
-        if is_record := isinstance(item, Row | Record):
+        if is_record := isinstance(item, _COPIED):
             kept, own = kept_parts(item, recipe.schemas, recipe.source_registry)
             if recipe.key is None:
                 key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
             moment, item, content = item.timestamp, item.value, item.value
         elif json is None:
             content = item
-        data = as_data(content)
+        # A serializer gets the row itself, so only the fields of the key and the time are read.
+        is_opaque = type(content) is dict or hasattr(content, "DESCRIPTOR")
+        data = content if recipe.value_serializer and is_opaque and not own else as_data(content)
         fields = data if isinstance(data, dict) else ()
         recipe.check_fields(fields)
         if not is_record:
             recipe.check_metadata(fields)
         if recipe.key is not None:
-            key = recipe.key_of(item if callable(recipe.key) else data)
+            key = recipe.key_among(item, data)
         if recipe.timestamp is not None:
-            moment = recipe.time_of(data[recipe.timestamp])
+            moment = recipe.time_of(as_data(data[recipe.timestamp]))
         if "value" in kept:
             return kept["value"], key, moment, own
         if recipe.value_serializer and item is not None:
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
-            return value, key, moment, copied_headers(own, data)
+            return value, key, moment, copied_headers(own, data) if own else ()
         if data is None and content is not None and as_data(content, keeps_nan=True) is not None:
             raise ValueError(
                 "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
@@ -285,9 +296,7 @@ def _key_and_time(
     """Return those of `_record`, for a row whose value the core has written."""
     try:
         recipe.check_fields(fields)
-        if not callable(recipe.key):
-            item = {name: as_data(fields[name]) for name in recipe.key_fields}
-        key, name = recipe.key_of(item), recipe.timestamp
+        key, name = recipe.key_among(item, fields), recipe.timestamp
         return key, -1 if name is None else recipe.time_of(as_data(fields[name]))
     except (TypeError, ValueError, RecursionError) as error:
         raise refusal(recipe, index, error) from error

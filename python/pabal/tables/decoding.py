@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal._base.arguments import flag
 from pabal._base.notices import warn
@@ -168,9 +168,10 @@ class RowDecoder:
         except ValueError as error:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
-        row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
-        if (self.has_registry and _has_schema(record)) or any(self._chosen.values()):
-            row._keep(Original(record.key, record.value, record.headers, self))
+        headers, data = record.headers, record.value
+        row = Row(*place, record.timestamp, key, value, RowHeaders(headers))
+        if (self.has_registry and _has_schema(record, data)) or any(self._chosen.values()):
+            row._keep(Original(record.key, data, headers or (), self))
         return row
 
     def decode(self, record: Encoded, part: Part) -> object:
@@ -184,12 +185,14 @@ class RowDecoder:
         try:
             if deserializer := self._chosen[part]:
                 return deserializer(data)
-            # Registries start at the id 1, and small binary numbers with zeros.
-            if self._schemas and (frame := framed(record, part)) and frame[0]:
-                value = self._schemas.deserialize(*frame)
-                if self.fields and part == "value" and self._schemas.type_of(frame[0]) == "AVRO":
-                    self._defaults.plan(frame[0]).add_defaults(value)
-                return value
+            headers = record.headers
+            has_id_header = headers and SCHEMA_IDS[part] in dict(headers)
+            if self._schemas and (has_id_header or data < b"\2"):
+                if not has_id_header and (value := self._schemas.known_message(data)) is not None:
+                    return value
+                # Registries start at the id 1, and small binary numbers with zeros.
+                if (frame := framed(record, part)) and frame[0]:
+                    return self._by_schema(self._schemas, frame, part)
             if part == "value" and self.value_format:
                 raise ValueError(f"it is not in {self.value_format}, as the topic's schema is")
         except (RegistryUnavailableError, ImportError):
@@ -198,9 +201,15 @@ class RowDecoder:
             hint = "" if self._chosen[part] else f"; {part}_deserializer= chooses another format"
             raise ValueError(f"{str(error) or type(error).__name__}{hint}") from error
         text = text_or_bytes(data)
-        if part == "key" or isinstance(text, bytes) or IS_TEXT in record.headers:
+        if part == "key" or isinstance(text, bytes) or IS_TEXT in headers:
             return text
         return parsed(text)
+
+    def _by_schema(self, schemas: Decoder, frame: tuple[Any, bytes, int], part: Part) -> object:
+        value = schemas.deserialize(*frame)
+        if self.fields and part == "value" and schemas.type_of(frame[0]) == "AVRO":
+            self._defaults.plan(frame[0]).add_defaults(value)
+        return value
 
     def shows_all(self, record: Encoded, part: Part) -> bool:
         """Return whether the deserializer, if any, neither changes nor hides a part of the data."""
@@ -227,7 +236,7 @@ class RowDecoder:
         return AvroDefaults(self._schemas.registry, f"{self.topic}-value", self.fields)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Original:
     """The record of a row that a schema or a deserializer has decoded."""
 
@@ -286,8 +295,9 @@ def _is_same(first: object, second: object) -> bool:
     return False
 
 
-def _has_schema(record: Encoded) -> bool:
-    return bool(framed(record, "value") or framed(record, "key"))
+def _has_schema(record: Encoded, value: bytes | None) -> bool:
+    is_usual = value and value[0] == 0 and len(value) >= 5 and not record.headers
+    return bool(is_usual or framed(record, "value") or framed(record, "key"))
 
 
 def text_or_bytes(data: bytes) -> str | bytes:

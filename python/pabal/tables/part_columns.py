@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import reduce
+from functools import lru_cache, reduce
 from types import SimpleNamespace
 from typing import Any, Literal
 
@@ -65,6 +66,7 @@ _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
 # The registry's framing: a zero byte and an id that is not 0, or a byte 1 and a GUID.
 _FRAMED = r"(?s)^(\x00([^\x00]...|.[^\x00]..|..[^\x00].|...[^\x00])|\x01.{16})"
 _USUAL_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
+_has_nanoseconds = re.compile(rb'\.\d{9}Z"').search
 
 
 class PartColumns:
@@ -258,27 +260,27 @@ class PartColumns:
             return pa.nulls(len(batch), pa.large_binary()), {}, {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
-        groups: dict[tuple[Type, Any], list[int]] = {}  # By inferred type and Protobuf descriptor.
-        records = batch.select([self._part, "headers"]).filter(mask).to_pylist()
-        for row, fields in zip(pc.indices_nonzero(mask).to_pylist(), records, strict=True):
-            fields["headers"] = _header_pairs(fields["headers"])
-            record: Any = SimpleNamespace(**fields)
+        groups: dict[tuple[Type | None, Any], list[int]] = {}  # By inferred type and descriptor.
+        part, deserialize = self._part, self._decoder.deserialize
+        for row, record in _records(batch, part, mask):
             try:
-                decoded = self._decoder.deserialize(record, self._part)
+                decoded = deserialize(record, part)
                 descriptor = getattr(decoded, "DESCRIPTOR", None)
-                data = as_data(message_fields(decoded, lists_entries=True), keeps_nan=True)
-                if data is None:
+                data = message_fields(decoded, lists_entries=True)
+                if descriptor is None and (data := as_data(data, keeps_nan=True)) is None:
                     continue
-                if self._part == "key" or not isinstance(data, dict):
-                    data, descriptor = {self._part: data}, None
-                texts[row] = to_json(data).encode()
-                groups.setdefault((type_of(data), descriptor), []).append(row)
+                if part == "key" or not isinstance(data, dict):
+                    data, descriptor = {part: data}, None
+                texts[row] = text = to_json(data).encode()
+                is_declared = descriptor and _is_closed(descriptor) and not _has_nanoseconds(text)
+                inferred = None if is_declared else type_of(data)
+                groups.setdefault((inferred, descriptor), []).append(row)
             except (ValueError, TypeError) as error:
                 failures[row] = str(error)
         rows_by_type: dict[Type, list[int]] = {}
         for (inferred, descriptor), rows in groups.items():
             declared = message_type(descriptor, lists_entries=True) if descriptor else VARIANT
-            rows_by_type.setdefault(_completed(declared, inferred), []).extend(rows)
+            rows_by_type.setdefault(_completed(declared, inferred or NULL), []).extend(rows)
         return pa.array(texts, pa.large_binary()), failures, rows_by_type
 
     def _read_plain(self, data: Any, headers: Headers) -> Any:
@@ -314,6 +316,23 @@ def _parse_scalars(data: Any, candidates: Iterable[Type]) -> tuple[Type, Any] | 
         if not failures and columns["v"].null_count == data.null_count:
             return kind, columns["v"]
     return None
+
+
+def _records(batch: Any, part: Part, mask: Any) -> Iterator[tuple[int, Any]]:
+    """Yield the index of each row of ``mask``, and a record that is valid until the next one."""
+    data, headers = batch[part].filter(mask), batch["headers"].filter(mask)
+    has_headers = len(pc.list_flatten(headers))
+    pairs = map(_header_pairs, headers.to_pylist()) if has_headers else [()] * len(data)
+    record, rows = SimpleNamespace(), pc.indices_nonzero(mask).to_pylist()
+    for row, content, record.headers in zip(rows, data.to_pylist(), pairs, strict=True):
+        setattr(record, part, content)
+        yield row, record
+
+
+@lru_cache(maxsize=64)
+def _is_closed(descriptor: Any) -> bool:
+    """Return whether a Protobuf message's schema gives a type to all of its values."""
+    return VARIANT not in message_type(descriptor, lists_entries=True).nested()
 
 
 def _header_pairs(headers: list[dict[str, Any]]) -> Headers:

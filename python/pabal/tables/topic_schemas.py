@@ -89,7 +89,9 @@ class TopicSchemas:
         """Return a key or value in the schema with this id, or raise a `ValueError`."""
         writer = self._writer(schema_id)
         try:
-            return _of_text(writer, data) if isinstance(data, str | bytes) else writer.of_data(data)
+            return (
+                _of_text(writer, data) if isinstance(data, (str, bytes)) else writer.of_data(data)
+            )
         except ValueError as error:
             raise ValueError(
                 f"it does not fit schema {schema_id} of the registry ({error}); "
