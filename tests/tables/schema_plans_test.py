@@ -41,7 +41,7 @@ def test_messages_of_one_file_take_turns_in_a_topic(cluster, topic):
 
 def test_one_time_with_nanoseconds_widens_its_column(cluster, topic):
     file = descriptor_pb2.FileDescriptorProto(
-        name="plans_test.proto", dependency=[timestamp_pb2.DESCRIPTOR.name]
+        name="schema_plans_test.proto", dependency=[timestamp_pb2.DESCRIPTOR.name]
     )
     file.message_type.add(name="Visit").field.add(
         name="at", number=1, type="TYPE_MESSAGE", type_name=".google.protobuf.Timestamp"
