@@ -149,7 +149,7 @@ class Queue(Connected):
             but no longer counts towards ``concurrency``.
         concurrency : int
             How many jobs run at a time. The queue also fetches those that it can finish within
-            10 ms. A job's last try runs alone if its previous try may have crashed a worker.
+            10 ms. A job's last tries run alone if its previous try may have crashed a worker.
         until_empty : bool
             Whether to return when the group has finished every job, including those that other
             workers hold and those that wait for their ``retry_delay``.

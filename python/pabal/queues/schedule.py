@@ -1,7 +1,9 @@
 """How many jobs a run takes, and when each begins.
 
 A job that kills its worker costs every job that the worker holds a try. Each of them is a suspect
-afterwards. So a suspect's last try runs alone, and jobs are taken one by one while the next might
+afterwards. So a worker holds no other job during a suspect's last three tries: it gives back what
+came too early, and takes one job at a time for a while. Apache Kafka would count that as a try, so
+there a suspect's last try waits in the worker, and jobs are taken one by one while the next might
 be such a try. A job that has only failed is no suspect, and holds up no other.
 
 A fetch costs more than a quick function, so such a run takes a few milliseconds of work ahead. The
@@ -21,6 +23,8 @@ _STALL_SECONDS = 0.05
 _GROWTH = 4  # Jobs ahead for each that has ended. A few quick ones say little about the next.
 _MOST_AHEAD = 500  # As Kafka's max.poll.records. The workers of a partition share 2,000 locks.
 _SAFE_TRIES = 3  # The first try, one beside other suspects, and a last one alone.
+_LONE_TRIES = 3  # Some are spare, since a crash also costs the jobs of a fetch that is under way.
+_LONE_FETCHES = 16  # After such a try. The leaders' other partitions may have their turns first.
 
 
 class Schedule:
@@ -39,6 +43,7 @@ class Schedule:
         self._ready: deque[Job] = deque()
         self._last_tries: deque[Job] = deque()  # They wait for their turn.
         self._alone: Job | None = None
+        self._lone_fetches = 0  # So many more take one job, and only while the worker has none.
         self._is_wary = True
         self._is_wound_down = False
         self._gives_back = False  # Whether a job that has not begun can go back without harm.
@@ -51,6 +56,8 @@ class Schedule:
         """Return how many jobs to take now; 0 if there is to be no fetch."""
         if self._last_tries or self._alone in self.running or (free := self._free()) <= 0:
             return 0
+        if self._lone_fetches:
+            return int(free == self._concurrency)
         worked = (now - (self._paced_from or self._fetched_at)) * (len(self.running) + 1)
         growth = _AHEAD_SECONDS / max(worked, _AHEAD_SECONDS / _GROWTH)
         ahead_count = min(int(self._ended_count * growth), _MOST_AHEAD)
@@ -62,7 +69,14 @@ class Schedule:
     def safe_count(self, jobs: Sequence[Job]) -> int:
         """Return how many of a poll's jobs to keep. Only first tries wait, and beside no others."""
         self._are_first_tries = {job.delivery_count for job in jobs} <= {1}
-        return len(jobs) if self._are_first_tries else self._free()
+        self._lone_fetches = max(self._lone_fetches - 1, 0) if jobs else 0
+        if self._are_first_tries:
+            return len(jobs)
+        rules = self._jobs.rules
+        if any(job._was_abandoned and rules.tries_after(job) < _LONE_TRIES for job in jobs):
+            self._lone_fetches = _LONE_FETCHES
+            return int(self._free() == self._concurrency)
+        return self._free()
 
     def add(self, jobs: Sequence[Job], now: float) -> None:
         """Take the result of a poll."""

@@ -86,7 +86,8 @@ class JobWork:
         jobs = self._queue.take(timeout, count, self._watch, is_run=True)
         with run.lock:
             kept = self.schedule.safe_count(jobs)
-        if kept < len(jobs):
+        # If a suspect kills the worker, the brokers must know what has become of the other jobs.
+        if kept < len(jobs) or (jobs and jobs[0]._is_suspect):
             self._queue.jobs.give_back(jobs[kept:])
             self._queue.settle(BRIEF_END)
         with run.lock:
