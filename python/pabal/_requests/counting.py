@@ -36,6 +36,7 @@ SMALL_LAG, _THOROUGH_LAG = 1000, 100_000
 _THOROUGH_READINGS = 4
 _FIRST_FETCH_BYTES = 8 << 10
 _LARGEST_FETCH_BYTES = 4 << 20
+_USUAL_RECORD_BYTES = 256  # For a first fetch that brings all records which are to be counted.
 _BYTES_PER_READING = 8 << 20
 _MARKS_AT_FIRST, _MARKS_PER_READING = 1000, 4000  # The first reading is waited for.
 _FETCHES_PER_BROKER = 64  # In one round.
@@ -166,7 +167,12 @@ class _Counter:
         return tally.until < end and not is_enough and not tally.refusal
 
     def _tally(self, mark: Mark) -> Tally:
-        return self._tallies.get(mark) or Tally(mark.offset, self._now)
+        if tally := self._tallies.get(mark):
+            return tally
+        count = self._ends[mark] - mark.offset
+        size = count * _USUAL_RECORD_BYTES if count <= self._most_offsets else 0
+        share = min(_BYTES_PER_READING // len(self._ends), _LARGEST_FETCH_BYTES)
+        return Tally(mark.offset, self._now, fetch_bytes=max(min(size, share), _FIRST_FETCH_BYTES))
 
     def affordable(self, marks: list[Mark]) -> Iterator[Mark]:
         turns: Counter[tuple[str, int]] = Counter()

@@ -162,7 +162,13 @@ def of_group(
     stored |= read(client, [group.id], {group.id: group.coordinator}).one()
     gone = errors.UnknownTopicOrPartitionError  # Offsets and assignments outlast a topic.
     described = topics.describe_each(client, _topics(group, stored)).all(gone)
-    unread = Unread(client, [group], {group.id: stored}, described)
+    leaders = {
+        TopicPartition(name, one.index): one.leader
+        for name, topic in described.items()
+        for one in topic.partitions
+    }
+    known = leaders if min(leaders.values(), default=0) >= 0 else None
+    unread = Unread(client, [group], {group.id: stored}, described, known)
     if leaderless is None:
         unread.spans.all(gone)
     else:
