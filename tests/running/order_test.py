@@ -7,6 +7,7 @@ import pytest
 
 from pabal._client.feed import Chunk
 from pabal._running.order import OrderedSchedule
+from pabal._running.window import Batch
 from support.seed import SEED
 
 HANDLED = ("sending", "finished")
@@ -46,7 +47,7 @@ class History:
 
     def add(self):
         partition, first = self.random.randrange(2), len(self.records)
-        for offset in range(first, first + self.random.randint(1, self.size)):
+        for offset in range(first, first + self.random.randint(1, 4)):
             record = SimpleNamespace(offset=offset, timestamp=0, leader_epoch=0, state="waiting")
             record.partition, record.key = partition, self.random.choice([None, b"", b"a"])
             self.records.append(record)
@@ -58,9 +59,9 @@ class History:
         return self.schedule.can_begin()
 
     def begin(self):
-        if self.can_begin():
-            self.running.append(call := self.schedule.begin())
-            batch = records_of(call.item)
+        if self.can_begin() and (call := self.schedule.begin()):
+            self.running.append(call)
+            batch = records_of(call)
             assert all(self.may_begin(record, batch) for record in batch)
             assert 0 < len(batch) <= self.size
             mark(batch, "running")
@@ -68,20 +69,29 @@ class History:
     def begin_oldest(self):
         oldest = next(filter(self.may_begin, self.records), None)
         is_possible = oldest is not None and len(self.running) < self.concurrency
-        assert self.can_begin() == is_possible
+        count = len(self.running)
         self.begin()
+        assert len(self.running) == count + is_possible
         assert not is_possible or oldest.state == "running"
+
+    def walk(self):
+        for call in self.running:
+            if (record := next(call.later, None)) is not None:
+                call.record.state, call.record = "finished", record
+                assert self.may_begin(record)
+                record.state = "running"
 
     def end(self, call, outcome, state):
         call.outcome = outcome
-        mark(records_of(call.item), state)
+        mark(records_of(call), state)
         for _ in range(2):  # A call that was given up ends once more.
             self.schedule.end(call)
 
     def succeed(self):
         if self.running:
             call = self.pick(self.running)
-            self.sending.append((call.item, records_of(call.item)))
+            self.schedule.end_walk()
+            self.sending.append((call.item, records_of(call)))
             self.end(call, "done", "sending")
             if self.size > 1:
                 self.acknowledge()
@@ -102,6 +112,7 @@ class History:
             mark(records, "finished")
 
     def check_commits(self):
+        self.schedule.end_walk()
         for (_, partition), window in self.schedule.windows.items():
             own = [record for record in self.records if record.partition == partition]
             first, ahead = window.advance(), window.finished() or ()
@@ -118,6 +129,8 @@ class History:
         steps = [self.add, begin, self.succeed, self.acknowledge, self.fail, self.retry]
         for step in self.random.choices(steps, [4, 8, 6, 6, 3, 1], k=120):
             step()
+            for _ in range(self.random.randrange(3)):
+                self.random.choice([self.walk, self.walk, begin])()
             self.check_commits()
 
     def drain(self):
@@ -128,8 +141,8 @@ class History:
         self.check_commits()
 
 
-def records_of(item):
-    return getattr(item, "records", [item.record])
+def records_of(call):
+    return call.item.records if isinstance(call.item, Batch) else [call.record]
 
 
 def mark(records, state):

@@ -19,7 +19,7 @@ from pabal._running.failures import reason_of
 from pabal._running.order import Call, OrderedSchedule
 from pabal._running.plan import Plan
 from pabal._running.progress import Progress
-from pabal._running.window import Batch, Item
+from pabal._running.window import Batch, Item, Stretch
 from pabal._running.work import SLICE_SECONDS, Control, ends_run
 from pabal.serializers import RegistryUnavailableError, SerializationError
 
@@ -58,17 +58,24 @@ class Calls:
             item.has_timed_out = False
             raise TimeoutError(f"it ran longer than job_timeout, {self._plan.job_timeout:g} s")
         if not (self._deserializes or self._has_batches):
-            return item.record
+            return call.record
         try:
             if not self._has_batches:
-                return self._feed.deserialized(item.record)
-            records = item.records if isinstance(item, Batch) else [item.record]
+                return self._feed.deserialized(call.record)
+            records = item.records if isinstance(item, Batch) else [call.record]
             return list(map(self._feed.deserialized, records) if self._deserializes else records)
         except Exception as error:
             call.is_unreadable = True
             if self._plan.spans is not None and item.count == 1:
-                self._plan.spans.note_unreadable(item.record, error)
+                self._plan.spans.note_unreadable(call.record, error)
             raise
+
+    def move_on(self, call: Call, /) -> bool:
+        """Go to the next record of a stretch, and return whether there is one."""
+        if not self._run.goes_on() or (record := next(call.later, None)) is None:
+            return False
+        call.record = record
+        return True
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether there may be sends or a dead letter to wait for."""
@@ -78,6 +85,9 @@ class Calls:
         """Finish the item, have it tried again, write its dead letter, or end the run."""
         if not self._open.pop(call, False):
             return  # It was given up.
+        if isinstance(call.item, Stretch):
+            with self._run.lock:
+                self._schedule.end_walk()
         item = call.item
         if error is None and sends is not None:
             if not self._awaits_sends:
@@ -101,6 +111,8 @@ class Calls:
         # The wait for another call's transaction is no fault of the record.
         in_line = {worker.item for worker in self._run.busy_workers.copy() if worker.is_in_line}
         for call in self._open.copy():
+            if isinstance(call.item, Stretch):
+                continue  # Its record's time begins when the walk has ended.
             if call.began_at > now or call in in_line:
                 call.began_at = call.warned_at = now
             elif now - call.began_at > plan.job_timeout and self._open.pop(call, False):

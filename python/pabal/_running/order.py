@@ -3,6 +3,10 @@
 It has no thread and no clock. The oldest record that may begin goes first, which keeps the finished
 records close together.
 
+Books for each record would cost more than a quick function. So records arrive as a `Stretch`, and a
+worker walks through one while no earlier record of its partition is unfinished. Whoever needs to
+know more ends the walk, which leaves an ordinary call of the record that the worker has reached.
+
 The batches of a partition take turns, so that no key needs a look. A failed batch keeps its turn
 while it is tried again whole, and is then split into single records. While some of those wait for
 a retry, later records of their keys line up singly.
@@ -11,7 +15,8 @@ a retry, later records of their keys line up singly.
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator
 from heapq import heappop, heappush
 from itertools import groupby
 from typing import Literal
@@ -20,7 +25,7 @@ from pabal._client.feed import Chunk
 from pabal._client.finished_ahead import POLL_RECORDS
 from pabal._client.offset_lookups import Partition
 from pabal._core import Record
-from pabal._running.window import Batch, Item, Window
+from pabal._running.window import Batch, Item, Stretch, Window
 
 Order = Literal["key", "partition"] | None
 
@@ -33,9 +38,11 @@ class Call:
     retry_at = 0.0
     began_at = warned_at = math.inf  # Until the dispatcher has seen it.
     is_unreadable = False  # A deserializer has failed.
+    later: Iterator[Record] = iter(())  # The rest of a stretch.
 
     def __init__(self, item: Item) -> None:
         self.item = item
+        self.record = item.record  # In a stretch, the one that the worker has reached.
         self.outcome: Literal["failed", "delayed", "batch delayed", "split", "done"] = "failed"
 
     def delay(self, until: float) -> None:
@@ -58,6 +65,8 @@ class OrderedSchedule:
         self._ready: dict[int, Item] = {}  # By their numbers.
         self._ready_numbers: list[int] = []  # A heap.
         self._delayed: list[tuple[float, int, Item]] = []  # A heap.
+        self._stretches: deque[Stretch] = deque()  # They are newer than all other items.
+        self._walk: Call | None = None
         self._is_wound_down = False
 
     def add(self, chunk: Chunk, now: float) -> None:
@@ -70,11 +79,26 @@ class OrderedSchedule:
         if self._batch_size > 1:
             self._add_to_batches(window, records, each, now)
             return
-        numbered = enumerate(records, self._count)
-        items = [Item(window, record, number, each, now) for number, record in numbered]
-        self._count += len(items)
-        window.items += items
-        self._line_up(window, items)
+        self._stretches.append(Stretch(window, records, self._count, each, now))
+        window.items.append(self._stretches[-1])
+        self._count += len(records)
+
+    def end_walk(self) -> None:
+        """Note how far a worker has come in its stretch, and let it go no further."""
+        call, self._walk = self._walk, None
+        if call is None or not isinstance(stretch := call.item, Stretch):
+            return
+        # One step for the interpreter, so each record goes either to the worker or to this list.
+        at = len(stretch.records) - len(list(call.later)) - 1
+        # A walk that ends at its first record does not pay.
+        call.item, *rest = stretch.single_out(at, at + 1 if at else len(stretch.records))
+        window = stretch.window
+        window.begun_end = call.item.number + 1
+        self._line_up(window, [call.item], has_begun=True)
+        if rest and isinstance(rest[0], Stretch):
+            self._stretches.appendleft(rest[0])
+        else:
+            self._line_up(window, rest)
 
     def advance(self) -> list[Item]:
         """Advance the windows to their first unfinished items, and return those."""
@@ -97,14 +121,29 @@ class OrderedSchedule:
 
     def is_hungry(self) -> bool:
         """Return whether the workers are about to run out of records."""
-        return len(self._ready) + len(self.running) < 2 * self._concurrency
+        count = sum(len(stretch.records) for stretch in self._stretches)
+        return count + len(self._ready) + len(self.running) < 2 * self._concurrency
 
     def can_begin(self) -> bool:
-        """Return whether `begin` would return a call."""
-        return len(self.running) < self._concurrency and bool(self._ready)
+        """Return whether `begin` may return a call."""
+        has_records = bool(self._ready or self._stretches or self._walk)
+        return has_records and len(self.running) < self._concurrency
 
-    def begin(self) -> Call:
+    def begin(self) -> Call | None:
         """Return a call for the oldest item that may begin."""
+        if self._walk is not None:
+            self.end_walk()
+        while not self._ready:
+            if not self._stretches:
+                return None
+            stretch = self._stretches.popleft()
+            window = stretch.window
+            if window.limit == math.inf and not window.last_of_key and window.advance() is stretch:
+                self.running.add(call := Call(stretch))
+                self._walk, call.later = call, iter(stretch.records[1:])
+                window.active_count += 1
+                return call
+            self._line_up(window, stretch.single_out(0, len(stretch.records)))
         item = self._ready.pop(number := heappop(self._ready_numbers))
         if number >= item.window.begun_end:
             item.window.begun_end = number + item.count
@@ -115,6 +154,8 @@ class OrderedSchedule:
         """Note that a call has ended. Its key goes on only if the record is done."""
         if call not in self.running:
             return
+        if call is self._walk:
+            self.end_walk()
         self.running.remove(call)
         item = call.item
         window = item.window
@@ -154,6 +195,7 @@ class OrderedSchedule:
 
     def close_gaps(self, partitions: Iterable[Partition]) -> None:
         """Begin only records that a later one has overtaken, so that one offset can cover both."""
+        self.end_walk()
         for window in map(self._window, partitions):
             window.limit = min(window.limit, window.begun_end)
         delayed, self._delayed = self._delayed, []
@@ -166,6 +208,7 @@ class OrderedSchedule:
 
     def halt(self, partitions: Iterable[Partition]) -> None:
         """Begin no more records of these partitions."""
+        self.end_walk()
         for window in map(self._window, partitions):
             window.limit = 0
         self._apply_limits()
@@ -185,7 +228,7 @@ class OrderedSchedule:
 
     def _window(self, partition: Partition) -> Window:
         if (window := self.windows.get(partition)) is None:
-            window = self.windows[partition] = Window(partition)
+            window = self.windows[partition] = Window(partition, self._batch_size > 1)
             if self._is_wound_down:
                 window.limit = 0
         return window
@@ -226,15 +269,15 @@ class OrderedSchedule:
         if len(parts) > 1:
             window.batches.extendleft(reversed(window.split(window.batches.popleft(), parts)))
 
-    def _line_up(self, window: Window, items: Iterable[Item]) -> None:
+    def _line_up(self, window: Window, items: Iterable[Item], has_begun: bool = False) -> None:
         order, last_of_key = self._order, window.last_of_key
         for item in items:
             if item.count == 1:
                 item.key = item.record.key if order == "key" else order
-            if (previous := last_of_key.get(item.key)) is None:
-                self._make_ready(item)
-            else:
+            if (previous := last_of_key.get(item.key)) is not None:
                 previous.next = item
+            elif not has_begun:
+                self._make_ready(item)
             if item.key is not None:
                 last_of_key[item.key] = item
 

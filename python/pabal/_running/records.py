@@ -85,7 +85,8 @@ class RecordWork:
         next_batch_at = self._offer_batches(full)
         run.start_worker()
         self._feed.hold(full)
-        wants_more = schedule.is_hungry() and self._progress.size_bytes < _MOST_BYTES
+        with run.lock:
+            wants_more = schedule.is_hungry() and self._progress.size_bytes < _MOST_BYTES
         pause = _SENDS_SECONDS if self.calls.sending else SLICE_SECONDS
         chunks = self._feed.take(
             min(pause, time_until(next_batch_at)),
@@ -157,6 +158,8 @@ class RecordWork:
 
     def _settle(self) -> bool:
         """Tell the consumer what is finished, and return whether anything is not."""
+        with self._run.lock:
+            self.schedule.end_walk()
         self.calls.watch()
         with self._run.lock:
             self.schedule.retry(monotonic())

@@ -114,7 +114,7 @@ class Tasks:
         context = copy_context()
         while (item := run.next(worker)) is not None:
             self._calls[item] = task
-            ending = await self._call(item, sends)
+            ending = await self._call(item, sends, context, turn_ends)
             if ending == "cancelled" or _has_changed(context):
                 self._context.copy().run(self._add_worker, item)
                 return
@@ -125,18 +125,25 @@ class Tasks:
                 await asyncio.sleep(0)
                 turn_ends = monotonic() + TURN_SECONDS
 
-    async def _call(self, item: object, sends: Sends) -> Literal["cancelled", "sent", None]:
+    async def _call(
+        self, item: object, sends: Sends, context: Context, turn_ends: float
+    ) -> Literal["cancelled", "sent", None]:
         run, calls = self._run, self._run.work.calls
         failure: BaseException | None = None
         try:
-            try:
-                argument = self._without_blocking.copy().run(calls.prepare, item)
-            except WouldBlock:
-                argument = await self._in_thread(partial(calls.prepare, item))
-            if argument is None:
-                return None
-            if (result := await self._function(argument)) is not None:
-                await await_result(result)
+            while True:
+                try:
+                    argument = self._without_blocking.copy().run(calls.prepare, item)
+                except WouldBlock:
+                    argument = await self._in_thread(partial(calls.prepare, item))
+                if argument is None:
+                    return None
+                if (result := await self._function(argument)) is not None:
+                    await await_result(result)
+                if sends or monotonic() > turn_ends or _has_changed(context):
+                    break
+                if not calls.move_on(item):
+                    break
         except BaseException as error:
             failure = error
             if ends_run(error) and not isinstance(error, asyncio.CancelledError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import queue
 import threading
 from contextvars import copy_context
-from typing import Any
+from typing import Any, Literal
 
 from pabal._base import greenlets
 from pabal._base.real_time import monotonic
@@ -66,19 +66,21 @@ class Threads:
         run, is_greenlet = self._run, greenlets.are_threads()
         turn_ends = monotonic() + TURN_SECONDS
         current_sends.set(sends := Sends())
-        while (item := run.next(worker)) is not None:
-            if copy_context().run(self._call, item, sends):
+        item = run.next(worker)
+        while item is not None:
+            if (outcome := copy_context().run(self._call, item, sends)) == "sent":
                 current_sends.set(sends := Sends())
             if is_greenlet and monotonic() > turn_ends:
                 greenlets.give_way()
                 turn_ends = monotonic() + TURN_SECONDS
+            if outcome != "goes on":
+                item = run.next(worker)
 
-    def _call(self, item: object, sends: Sends) -> bool:
-        """Make a call, and return whether it has sent records."""
+    def _call(self, item: object, sends: Sends) -> Literal["goes on", "sent", None]:
         run, calls, failure = self._run, self._calling, None
         try:
             if (argument := calls.prepare(item)) is None:
-                return False
+                return None
             if (result := self._function(argument)) is not None:
                 wait_for_result(result)
         except BaseException as error:
@@ -86,8 +88,10 @@ class Threads:
             if ends_run(error):
                 run.fail(error)
         sent = sends or None
+        if failure is None and sent is None and calls.move_on(item):
+            return "goes on"
         try:
             calls.conclude(item, failure, sent)
         except BaseException as error:
             run.fail(error)
-        return sent is not None
+        return None if sent is None else "sent"

@@ -69,11 +69,36 @@ class Batch(Item):
         del self.records
 
 
+class Stretch(Item):
+    """Consecutive records for a call each, which have no items of their own yet."""
+
+    def __init__(
+        self, window: Window, records: list[Record], number: int, each_bytes: int, taken_at: float
+    ) -> None:
+        super().__init__(window, records[0], number, each_bytes, taken_at)
+        self.records = records
+
+    def single_out(self, start: int, stop: int) -> list[Item]:
+        """Return items for these records, and a stretch of the rest. Earlier ones are finished."""
+        window, size, later = self.window, self.size_bytes, []
+        numbered = enumerate(self.records[start:stop], self.number + start)
+        items = [Item(window, record, number, size, self.taken_at) for number, record in numbered]
+        window.record_count -= start
+        window.size_bytes -= start * size
+        if rest := self.records[stop:]:
+            items.append(Stretch(window, rest, self.number + stop, size, self.taken_at))
+        while (last := window.items.pop()) is not self:
+            later.append(last)
+        window.items += items + later[::-1]
+        return items
+
+
 class Window:
     """The records of one partition, from the first unfinished one on."""
 
-    def __init__(self, partition: Partition) -> None:
+    def __init__(self, partition: Partition, has_batches: bool) -> None:
         self.partition = partition
+        self._has_batches = has_batches
         self.items: deque[Item] = deque()
         self.batches: deque[Batch] = deque()  # The last items, whose turn has not come.
         self.last_of_key: dict[object, Item] = {}
@@ -130,7 +155,8 @@ class Window:
 
     def may_run_ahead(self) -> bool:
         """Return whether a commit could list any outcome, also with a poll's records more."""
-        if not (count := len(self.items) - len(self.batches)):
+        count = len(self.items) - len(self.batches) if self._has_batches else self.record_count
+        if not count:
             return True
         first = self.items[0].offset
         end = self.batches[0].offset if self.batches else self.end

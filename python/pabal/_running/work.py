@@ -38,9 +38,9 @@ class Schedule(Protocol[T]):
         """The items that have begun and not ended."""
 
     def can_begin(self) -> bool:
-        """Return whether `begin` would return an item."""
+        """Return whether `begin` may return an item."""
 
-    def begin(self) -> T:
+    def begin(self) -> T | None:
         """Return the next item, which is running from now on."""
 
     def end(self, item: T, /) -> None:
@@ -99,6 +99,9 @@ class Calling(Protocol[Given]):
 
         In an event loop it may raise `WouldBlock`, and is then called again in a thread.
         """
+
+    def move_on(self, item: Given, /) -> bool:
+        """After a call without an error or a send, return whether the item has another call."""
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether `conclude` must stay out of an event loop."""

@@ -119,6 +119,10 @@ class JobWork:
             self._run.fail(error)
             return None
 
+    def move_on(self, item: Job) -> bool:
+        """Return False: a job has one call."""
+        return False
+
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether there are sends to wait for."""
         return error is None and sends is not None and not sends.wait(0)
