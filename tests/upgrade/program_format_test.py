@@ -1,8 +1,12 @@
-"""Samples of the entries from which a program's format follows."""
+"""Samples of the entries that format 9 adds to a program's topic, and of those before it."""
+
+from dataclasses import make_dataclass
 
 import pytest
 
 import pabal
+from pabal.explore import partition_for
+from pabal.streams import col
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic
 
@@ -38,3 +42,21 @@ def test_a_program_keeps_its_format_until_a_reset(cluster, name, entries, number
     assert stored() == number
     program.reset()
     assert stored() == 9
+
+
+def test_a_program_goes_on_with_its_stored_outlines_and_partitioner(cluster):
+    out = cluster.create_topic("counts", partitions=3, compact=True)
+    program = cluster.streams("shop", application_server="off")
+    sales = program.stream("sales", make_dataclass("Sale", [("id", int)]))
+    sales.filter(col("id") > 0).group_by("id").agg(n=col("id").len()).to("counts")
+    program.run(until="end")
+    outlines = ["87e7d88da793df8c", "7eb1558fea98eafa"]
+    version = {"results": [], "sources": ["sales"], "outlines": outlines, "python": "3.9"}
+    entries = {"version": version, "partitioner/counts": {"name": "librdkafka"}}
+    cluster.topic("shop-program").write([*entries.values()], keys=[*entries], partition=0)
+    cluster.topic("sales").write([{"id": number} for number in range(10, 30)])
+    program.run(until="end")
+    placed = [record for record in out.read() if record.value["id"] >= 10]
+    assert len(placed) == 20
+    for record in placed:
+        assert record.partition == partition_for(str(record.key), 3, partitioner="librdkafka")
