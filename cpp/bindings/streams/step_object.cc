@@ -220,7 +220,8 @@ streams::Action action_from(py::handle step) {
                                     options.text("suffix")};
     }
     if (kind == "join_tables") {
-        return streams::JoinTables{options.join_kind(), options.text("suffix"), options.is_set("pairs_nulls")};
+        return streams::JoinTables{options.join_kind(), options.text("suffix"),
+                                   options.is_set("pairs_nulls")};
     }
     if (kind == "sink") {
         using Names = std::vector<std::string>;

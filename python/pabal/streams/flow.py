@@ -268,11 +268,13 @@ class Flow(Generic[T]):
         >>> Streams("text", bootstrap_servers=cluster).stream("words", str).head()
         ['tea']
         """
-        return preview.head(with_local_bounds(self._node.without_copies()), limit, bootstrap_servers)
+        rows = with_local_bounds(self._node.without_copies())
+        return preview.head(rows, limit, bootstrap_servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))
-        return replace(_in_format_of(self._node, node.select("select", columns)), copies=frozenset())
+        selected = replace(node.select("select", columns), copies=frozenset())
+        return _in_format_of(self._node, selected)
 
     def _with_columns(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))

@@ -99,8 +99,9 @@ class ProgramTopic:
     @property
     def version(self) -> Version | None:
         """The version that ran last, unless its release did not list it."""
-        entry = self._entries.get("version")
-        return Version(**{one: entry[one] for one in entry.keys() & Version._fields}) if entry else None
+        if (entry := self._entries.get("version")) is None:
+            return None
+        return Version(**{name: entry[name] for name in entry.keys() & Version._fields})
 
     @property
     def sources(self) -> list[str]:
