@@ -13,7 +13,6 @@ from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._dead_letters import topics as letter_topics
-from pabal.rows import announced_columns
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
