@@ -1,6 +1,7 @@
 #include "base/base64.h"
 
-#include <algorithm>
+#include <openssl/evp.h>
+
 #include <array>
 #include <cstdint>
 
@@ -23,17 +24,12 @@ constexpr auto base64_values = [] {
 }  // namespace
 
 char* write_base64(char* to, std::string_view bytes) {
-    for (std::size_t at = 0; at < bytes.size(); at += 3) {
-        const std::size_t count = std::min<std::size_t>(3, bytes.size() - at);
-        std::uint32_t bits = 0;
-        for (std::size_t i = 0; i < count; ++i)
-            bits |= std::uint32_t{static_cast<std::uint8_t>(bytes[at + i])} << (16 - 8 * i);
-        for (std::size_t i = 0; i < 4; ++i)
-            *to++ = i <= count ? base64_alphabet[bits >> (18 - 6 * i) & 63] : '=';
-    }
-    return to;
+    return to + EVP_EncodeBlock(reinterpret_cast<unsigned char*>(to),
+                                reinterpret_cast<const unsigned char*>(bytes.data()),
+                                static_cast<int>(bytes.size()));
 }
 
+// OpenSSL's decoder accepts `=` anywhere, requires the padding, and lacks the alphabet for URLs.
 std::optional<std::string_view> parse_base64(std::string_view text, char* to) {
     if (text.size() % 4 == 0) text.remove_suffix(text.ends_with("==") ? 2 : text.ends_with('='));
     if (text.size() % 4 == 1) return std::nullopt;

@@ -19,7 +19,7 @@ std::optional<std::string> from_base64(std::string_view text);
 constexpr std::size_t base64_bytes(std::size_t size) {
     return (size + 2) / 3 * 4;
 }
-// Writes `base64_bytes(bytes.size())` characters, and returns the position after them.
+// Writes `base64_bytes(bytes.size())` characters and a zero byte. Returns the position of the zero.
 char* write_base64(char* to, std::string_view bytes);
 // Returns the bytes that it wrote to `to`, which has room for three quarters of `text`.
 std::optional<std::string_view> parse_base64(std::string_view text, char* to);

@@ -9,9 +9,10 @@ set(programs pabal-server)
 
 if(PABAL_SIMULATOR)
     list(APPEND programs pabal-sim)
-    add_executable(pabal-sim pabal_sim.cc json_text.cc)
+    add_executable(pabal-sim pabal_sim.cc)
     target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PABAL_VERSION}")
-    target_link_libraries(pabal-sim PRIVATE pabal_sim_node pabal_commit)
+    target_link_libraries(pabal-sim PRIVATE pabal_sim_node pabal_commit
+        nlohmann_json::nlohmann_json)
     if(PABAL_SHARED AND NOT APPLE)
         # For the wheel: no relocations, similar functions side by side, and equal ones only once.
         target_link_options(pabal-sim PRIVATE -no-pie LINKER:--sort-section=name)

@@ -4,6 +4,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <nlohmann/json.hpp>
+
 #if __has_include(<malloc.h>)
 #include <malloc.h>
 #endif
@@ -22,7 +24,6 @@
 #include <vector>
 
 #include "bin/commit.h"
-#include "bin/json_text.h"
 #include "sim/cluster/sabotage.h"
 #include "sim/cluster/scenario_files.h"
 #include "sim/cluster/simulation.h"
@@ -31,6 +32,7 @@
 namespace {
 
 using namespace pabal;
+using Json = nlohmann::json;
 
 enum ExitCode {
     passed = 0,
@@ -114,8 +116,12 @@ Result<sim::Scenario> find_scenario(const std::string& scenario) {
                                                 names + ", or pass a .toml file"};
 }
 
-void tell_json(std::string_view name, const JsonObject& object) {
-    std::printf("%s\n", JsonObject().add(name, object).text().c_str());
+void print_json(const Json& object) {
+    std::puts(object.dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
+}
+
+void tell_json(const char* name, const Json& object) {
+    print_json({{name, object}});
     std::fflush(stdout);
 }
 
@@ -135,36 +141,30 @@ std::uint64_t microseconds(Instant when) {
 void report_json(const sim::Scenario& scenario, std::uint64_t seed, const sim::Outcome& outcome) {
     char hash[17];
     std::snprintf(hash, sizeof hash, "%016" PRIx64, outcome.trace_hash);
-    JsonObject result;
-    result.add("seed", seed)
-        .add("verdict", name_of(outcome.verdict))
-        .add("invariant", outcome.invariant)
-        .add("what", outcome.what)
-        .add("trace_hash", hash)
-        .add("events", outcome.event_count)
-        .add("simulated_us", microseconds(Instant() + outcome.virtual_time))
-        .add("lives", outcome.broker_lives)
-        .add("answers", outcome.answers)
-        .add("faults", outcome.faults)
-        .add("probes", outcome.probes)
-        .add("must_reach", scenario.must_reach);
-    tell_json("result", result);
+    tell_json("result", {{"seed", seed},
+                         {"verdict", name_of(outcome.verdict)},
+                         {"invariant", outcome.invariant},
+                         {"what", outcome.what},
+                         {"trace_hash", hash},
+                         {"events", outcome.event_count},
+                         {"simulated_us", microseconds(Instant() + outcome.virtual_time)},
+                         {"lives", outcome.broker_lives},
+                         {"answers", outcome.answers},
+                         {"faults", outcome.faults},
+                         {"probes", outcome.probes},
+                         {"must_reach", scenario.must_reach}});
 }
 
 // Prints all events as they happen.
 void tell_as_json(sim::SimulationOptions* options) {
     options->history = [](Instant when, const std::string& what) {
-        tell_json("history", JsonObject().add("at_us", microseconds(when)).add("what", what));
+        tell_json("history", {{"at_us", microseconds(when)}, {"what", what}});
     };
     options->progress = [](Instant now, std::uint64_t event_count) {
-        tell_json("progress",
-                  JsonObject().add("at_us", microseconds(now)).add("events", event_count));
+        tell_json("progress", {{"at_us", microseconds(now)}, {"events", event_count}});
     };
-    if (options->sink) {
-        options->sink = [](const std::string& line) {
-            std::printf("%s\n", JsonObject().add("trace", line).text().c_str());
-        };
-    }
+    if (options->sink)
+        options->sink = [](const std::string& line) { print_json({{"trace", line}}); };
 }
 
 void report(const Arguments& arguments, std::uint64_t seed, const sim::Outcome& outcome) {
@@ -183,36 +183,30 @@ void report(const Arguments& arguments, std::uint64_t seed, const sim::Outcome& 
 }
 
 int list_all(const Arguments& arguments) {
-    std::vector<JsonObject> scenarios;
-    std::vector<JsonObject> sabotages;
+    std::vector<Json> scenarios;
+    std::vector<Json> sabotages;
     for (const auto& file : sim::scenario_files()) {
         const auto scenario = sim::parse_scenario(file.content, std::string(file.name));
         if (!scenario.ok()) {
             std::fprintf(stderr, "pabal-sim: %s\n", scenario.error().message.c_str());
             return misused;
         }
-        scenarios.push_back(JsonObject()
-                                .add("name", scenario->name)
-                                .add("description", scenario->description)
-                                .add("brokers", scenario->brokers)
-                                .add("content", file.content));
+        scenarios.push_back({{"name", scenario->name},
+                             {"description", scenario->description},
+                             {"brokers", scenario->brokers},
+                             {"content", file.content}});
         if (arguments.json) continue;
         std::printf("%-20s %u broker%s. %s\n", scenario->name.c_str(), scenario->brokers,
                     scenario->brokers == 1 ? "" : "s", scenario->description.c_str());
     }
     for (const auto& sabotage : sim::sabotages()) {
-        sabotages.push_back(JsonObject()
-                                .add("id", sabotage.id)
-                                .add("what", sabotage.what)
-                                .add("scenario", sabotage.scenario));
+        sabotages.push_back(
+            {{"id", sabotage.id}, {"what", sabotage.what}, {"scenario", sabotage.scenario}});
         if (arguments.json) continue;
         std::printf("%-38s a broker that %s: %s\n", sabotage.id.c_str(), sabotage.what.c_str(),
                     sabotage.scenario.c_str());
     }
-    if (arguments.json) {
-        const auto all = JsonObject().add("scenarios", scenarios).add("sabotages", sabotages);
-        std::printf("%s\n", all.text().c_str());
-    }
+    if (arguments.json) print_json({{"scenarios", scenarios}, {"sabotages", sabotages}});
     return passed;
 }
 

@@ -78,7 +78,7 @@ void JsonWriter::put_value(const Node& node, std::size_t row) {
         case Kind::bytes:
             put('"');
             extend_to(
-                write_base64(room(base64_bytes(column.texts[row].size())), column.texts[row]));
+                write_base64(room(base64_bytes(column.texts[row].size()) + 1), column.texts[row]));
             return put('"');
         case Kind::json:
             return node.form == Form::document ? put_string(column.texts[row])

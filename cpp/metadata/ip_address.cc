@@ -1,9 +1,8 @@
 #include "metadata/ip_address.h"
 
-#include <fmt/format.h>
+#include <arpa/inet.h>
 
-#include <algorithm>
-#include <charconv>
+#include <cctype>
 
 namespace pabal::metadata {
 namespace {
@@ -11,55 +10,32 @@ namespace {
 constexpr std::size_t ipv4_bytes = 4;
 constexpr std::size_t ipv6_bytes = 16;
 
-// Appends decimal bytes that are separated by '.', or hexadecimal pairs separated by ':'.
-bool append_address_parts(std::string_view text, char separator, std::vector<std::uint8_t>* bytes) {
-    const bool pairs = separator == ':';
-    const char* const end = text.data() + text.size();
-    for (const char* next = text.data(); next != end;) {
-        if (next != text.data() && *next++ != separator) return false;
-        std::uint16_t value = 0;
-        const auto parsed = std::from_chars(next, end, value, pairs ? 16 : 10);
-        if (parsed.ec != std::errc() || (!pairs && value > UINT8_MAX)) return false;
-        if (pairs) bytes->push_back(static_cast<std::uint8_t>(value >> 8));
-        bytes->push_back(static_cast<std::uint8_t>(value));
-        next = parsed.ptr;
+// Java reads 010.0.0.1 as 10.0.0.1, so ACLs and quotas may be stored like that.
+std::string without_leading_zeros(std::string_view text) {
+    std::string kept;
+    for (const char next : text) {
+        const bool follows_zero = kept == "0" || kept.ends_with(".0");
+        if (follows_zero && std::isdigit(static_cast<unsigned char>(next))) kept.pop_back();
+        kept += next;
     }
-    return true;
+    return kept;
 }
 
 }  // namespace
 
 std::vector<std::uint8_t> parse_ip_address(std::string_view text) {
-    const bool is_ipv6 = text.find(':') != std::string_view::npos;
-    const std::size_t gap = text.find("::");
-    std::vector<std::uint8_t> bytes, tail;
-    if (!append_address_parts(text.substr(0, gap), is_ipv6 ? ':' : '.', &bytes)) return {};
-    if (gap != std::string_view::npos) {
-        if (!append_address_parts(text.substr(gap + 2), ':', &tail)) return {};
-        if (bytes.size() + tail.size() >= ipv6_bytes) return {};
-        bytes.resize(ipv6_bytes);
-        std::copy(tail.rbegin(), tail.rend(), bytes.rbegin());
-    }
-    if (bytes.size() != (is_ipv6 ? ipv6_bytes : ipv4_bytes)) return {};
+    if (text.find('\0') != text.npos) return {};
+    const int family = text.find(':') == text.npos ? AF_INET : AF_INET6;
+    std::vector<std::uint8_t> bytes(family == AF_INET ? ipv4_bytes : ipv6_bytes);
+    if (inet_pton(family, without_leading_zeros(text).c_str(), bytes.data()) != 1) return {};
     return bytes;
 }
 
 std::string ip_address_text(std::span<const std::uint8_t> bytes) {
-    if (bytes.size() == ipv4_bytes)
-        return fmt::format("{}.{}.{}.{}", bytes[0], bytes[1], bytes[2], bytes[3]);
-    if (bytes.size() != ipv6_bytes) return "";
-    std::string text = ":";
-    for (std::size_t i = 0; i < ipv6_bytes; i += 2)
-        text += fmt::format("{:x}:", bytes[i] << 8 | bytes[i + 1]);
-    // The first of the longest runs of two or more zeros is left out.
-    for (std::string_view run = ":0:0:0:0:0:0:0:0:"; run != ":0:"; run.remove_suffix(2)) {
-        const std::size_t start = text.find(run);
-        if (start == std::string::npos) continue;
-        text.erase(start + 1, run.size() - 2);
-        break;
-    }
-    if (!text.ends_with("::")) text.pop_back();
-    return text.starts_with("::") ? text : text.substr(1);
+    if (bytes.size() != ipv4_bytes && bytes.size() != ipv6_bytes) return "";
+    char text[INET6_ADDRSTRLEN] = {};
+    inet_ntop(bytes.size() == ipv4_bytes ? AF_INET : AF_INET6, bytes.data(), text, sizeof text);
+    return text;
 }
 
 }  // namespace pabal::metadata

@@ -1,5 +1,7 @@
 #include "metadata/properties.h"
 
+#include <utf8proc.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
@@ -16,11 +18,8 @@ constexpr std::string_view property_blanks = " \t\f";
 constexpr std::string_view property_separators = "=: \t\f";
 
 void append_code_point(std::uint32_t code, std::string* text) {
-    const unsigned trailing = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    const unsigned marker = trailing == 0 ? 0 : 0xFF80U >> trailing;
-    *text += static_cast<char>(marker | code >> (6 * trailing));
-    for (unsigned left = trailing; left > 0; --left)
-        *text += static_cast<char>(0x80U | (code >> (6 * (left - 1)) & 0x3FU));
+    utf8proc_uint8_t bytes[4];
+    text->append(bytes, bytes + utf8proc_encode_char(static_cast<utf8proc_int32_t>(code), bytes));
 }
 
 // Returns false if half of a surrogate pair is missing.

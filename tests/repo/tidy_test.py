@@ -71,15 +71,16 @@ SIMULATED = [folder for folder, ring in RINGS.items() if ring <= 5 and folder !=
 
 # Headers of the operating system and of libraries, and the only folders that may include them.
 BORDERS = {
-    r"<(sys/|fcntl|poll|netinet|arpa|netdb|signal\.h|dlfcn)": {"os", "bin", "embedded", "kerberos"},
+    r"<(sys/|fcntl|poll|netinet|netdb|signal\.h|dlfcn)": {"os", "bin", "embedded", "kerberos"},
+    r"<arpa/": {"os", "metadata"},  # Only converts addresses.
     r"<unistd": {"os", "bin", "embedded", "bindings"},  # The process id reveals a fork.
     r"<rocksdb/": {"kv"},
     r"<pybind11/": {"bindings"},
     r"<CLI/": {"bin"},
     r"<toml\+\+/": {"sim", "bin"},
     r"<re2/": {"columns", "kerberos", "metadata", "security"},
-    r"<openssl/": {"security", "os"},
-    r"<nlohmann/": {"security"},
+    r"<openssl/": {"base", "security", "os"},
+    r"<nlohmann/": {"security", "bin"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},
     r"<xxhash\.h>": {"columns", "group", "record"},
 }
