@@ -378,10 +378,11 @@ bool Shard::has_expired(WallTime then, const AbsentMembers& absent) const {
 std::set<std::string> Shard::unread_topics(const std::string& id) const {
     std::set<std::string> unread;
     const Group* group = find(id);
-    // Only the offsets of a stable group of consumers expire while it has members.
-    if (!group || !is_reading(*group)) return unread;
+    if (!group) return unread;
+    const auto named = group->is_classic() ? group->classic.subscribed_topics() : std::nullopt;
+    if (!named && !is_reading(*group)) return unread;
     for (const auto& [topic, partitions] : group->offsets.topics())
-        if (!subscribes(*group, topic)) unread.insert(topic);
+        if (named ? !named->contains(topic) : !subscribes(*group, topic)) unread.insert(topic);
     return unread;
 }
 

@@ -45,10 +45,10 @@ public:
     virtual TimerId at_check(Instant when, PeriodicCheck, std::function<void()> action) {
         return at_policy(when, std::move(action));
     }
-    // Makes an advance wait, for a limited time, while the condition is true: something is under
-    // way in link time that changes what the checks will find. Lasts until it is cancelled; see
-    // Hold. A clock that skips nothing returns 0.
-    virtual TimerId hold_while(std::function<bool()>) { return 0; }
+    // Makes an advance wait, for at most that duration, while the condition is true: something is
+    // under way in link time that changes what the checks will find. Lasts until it is cancelled;
+    // see Hold. A clock that skips nothing returns 0.
+    virtual TimerId hold_while(std::function<bool()>, Duration) { return 0; }
     // Prevents the timer's action from being called. Ignores ids that are unknown or have fired.
     virtual void cancel(TimerId timer) = 0;
 

@@ -8,11 +8,14 @@
 
 namespace pabal::io {
 
+// Some unrest never ends, such as an election without a majority.
+inline constexpr Duration longest_unrest = Duration::seconds(5);
+
 class Hold {
 public:
     // `clock` and everything that `condition` reads outlive this object.
-    Hold(Clock* clock, std::function<bool()> condition)
-        : clock_(clock), id_(clock->hold_while(std::move(condition))) {}
+    Hold(Clock* clock, std::function<bool()> condition, Duration longest = longest_unrest)
+        : clock_(clock), id_(clock->hold_while(std::move(condition), longest)) {}
     ~Hold() {
         if (has_effect()) clock_->cancel(id_);
     }

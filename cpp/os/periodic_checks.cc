@@ -28,9 +28,9 @@ io::TimerId PeriodicChecks::add(Instant when, io::PeriodicCheck check,
     return *timer;
 }
 
-io::TimerId PeriodicChecks::add_hold(std::function<bool()> condition) {
+io::TimerId PeriodicChecks::add_hold(std::function<bool()> condition, Duration longest) {
     const io::TimerId timer = timers_->add(Instant::never(), nullptr);
-    holds_.emplace(timer, std::move(condition));
+    holds_.emplace(timer, Hold{std::move(condition), longest});
     return timer;
 }
 
@@ -39,8 +39,11 @@ void PeriodicChecks::forget(io::TimerId timer) {
     holds_.erase(timer);
 }
 
-bool PeriodicChecks::is_held() const {
-    return std::ranges::any_of(holds_, [](const auto& hold) { return hold.second(); });
+Duration PeriodicChecks::longest_hold() const {
+    Duration longest;
+    for (const auto& [timer, hold] : holds_)
+        if (hold.longest > longest && hold.condition()) longest = hold.longest;
+    return longest;
 }
 
 Instant PeriodicChecks::earliest() const {

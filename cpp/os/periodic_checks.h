@@ -19,11 +19,12 @@ public:
     PeriodicChecks(const io::Clock* clock, TimerQueue* timers) : clock_(clock), timers_(timers) {}
 
     io::TimerId add(Instant when, io::PeriodicCheck check, std::function<void()> action);
-    io::TimerId add_hold(std::function<bool()> condition);
+    io::TimerId add_hold(std::function<bool()> condition, Duration longest);
     // To be called when a policy timer is cancelled.
     void forget(io::TimerId timer);
 
-    bool is_held() const;
+    // Returns how long an advance may wait for the holds whose conditions are true; zero if none.
+    Duration longest_hold() const;
     Instant earliest() const;
 
     // Starts tasks that move each timer to the check's first run that has work, but not past its
@@ -41,13 +42,17 @@ private:
         Instant run(std::int64_t index) const;
         std::int64_t count_runs_until(Instant time) const;
     };
+    struct Hold {
+        std::function<bool()> condition;
+        Duration longest;
+    };
 
     io::Task<void> put_off(io::TimerId timer, std::int64_t run_count);
 
     const io::Clock* clock_;
     TimerQueue* timers_;
     std::map<io::TimerId, Check> checks_;
-    std::map<io::TimerId, std::function<bool()>> holds_;
+    std::map<io::TimerId, Hold> holds_;
     std::uint64_t resume_count_ = 0;
 };
 

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/assert.h"
+#include "io/hold.h"
 #include "os/shard.h"
 
 namespace pabal::os {
@@ -16,8 +17,6 @@ constexpr int quiet_rounds = 3;
 // Clients can keep a cluster busy forever, so the wait is limited. Disk work gets more time.
 constexpr auto longest_traffic = std::chrono::milliseconds(20);
 constexpr auto longest_disk_work = std::chrono::seconds(5);
-// Some unrest never ends, such as an election without a majority.
-constexpr Duration longest_unrest = Duration::seconds(5);
 
 }  // namespace
 
@@ -94,11 +93,12 @@ Instant PolicyTime::next_step(Instant standing, Instant end, Advance* advance) {
     const Instant next = std::min(all.earliest_policy_timer, end);
     if (!advance->skips_checks || next != all.earliest_check) return next;
 
-    bool is_restless = all.moved;
-    on_each_shard([&](Shard* shard) { is_restless = is_restless || shard->checks().is_held(); });
-    if (!is_restless) {
+    Duration longest = all.moved ? io::longest_unrest : Duration();
+    on_each_shard(
+        [&](Shard* shard) { longest = std::max(longest, shard->checks().longest_hold()); });
+    if (longest == Duration()) {
         advance->unrest = Duration();
-    } else if (advance->unrest < longest_unrest && advance->patience > Duration()) {
+    } else if (advance->unrest < longest && advance->patience > Duration()) {
         const auto pause = std::clamp<std::int64_t>(advance->unrest.to_milliseconds() / 4, 1, 50);
         std::this_thread::sleep_for(std::chrono::milliseconds(pause));
         const Duration waited = Shard::steady_now() - began;

@@ -100,9 +100,9 @@ io::TimerId Shard::at_check(Instant when, io::PeriodicCheck check, std::function
     return checks_.add(when, std::move(check), std::move(action));
 }
 
-io::TimerId Shard::hold_while(std::function<bool()> condition) {
+io::TimerId Shard::hold_while(std::function<bool()> condition, Duration longest) {
     ASSERT(is_current(), "holds are set on their shard");
-    return checks_.add_hold(std::move(condition));
+    return checks_.add_hold(std::move(condition), longest);
 }
 
 void Shard::cancel(io::TimerId timer) {

@@ -42,7 +42,7 @@ public:
     io::TimerId at_policy(Instant when, std::function<void()> action) override;
     io::TimerId at_check(Instant when, io::PeriodicCheck check,
                          std::function<void()> action) override;
-    io::TimerId hold_while(std::function<bool()> condition) override;
+    io::TimerId hold_while(std::function<bool()> condition, Duration longest) override;
     void cancel(io::TimerId timer) override;
     void post(std::function<void()> action) override;
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import random
+import struct
 import subprocess
 import sys
 import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 
 import aiokafka
@@ -18,6 +21,8 @@ import pabal
 from links.clusters import small_cluster
 from support.clients_world import PATIENCE, eventually
 from support.seed import SEED, seeds
+from support.wire import Wire
+from support.wire_requests import settled
 
 FOREVER = {"retention.ms": -1}
 QUICK_START = {"group.initial.rebalance.delay.ms": 0}
@@ -152,6 +157,45 @@ def test_only_the_topics_that_members_read_keep_their_offsets(cluster, client):
         second.handle_one()
         cluster.clock.advance(days=30)
         assert stored(cluster) == {"orders": 1, "refunds": 1}
+
+
+def connect(cluster):
+    return Wire(int(cluster.broker(0).address.rpartition(":")[2]))
+
+
+def join(wire, topic):
+    """Join without an assignment, and return the fields that name the member."""
+    subscription = struct.pack(f">hih{len(topic)}si", 0, 1, len(topic), topic.encode(), -1)
+    protocols = [{"name": "range", "metadata": subscription}]
+    request = {"group_id": "tills", "protocol_type": "consumer", "protocols": protocols}
+    request |= {"session_timeout": 1_800_000, "rebalance_timeout": 60_000}
+    member_id = settled(wire, "join_group", 4, **request)["member_id"]
+    joined = wire.ask("join_group", 4, member_id=member_id, **request)
+    return {"group_id": "tills"} | {name: joined[name] for name in ("member_id", "generation_id")}
+
+
+def test_an_unread_topic_loses_its_offsets_although_the_group_is_rebalancing(cluster):
+    cluster.create_topic("unread", config=FOREVER)
+    cluster.group("tills").reset("orders", "unread", to="earliest")
+    with connect(cluster) as wire:
+        join(wire, "orders")
+        cluster.clock.advance(days=30)
+        assert stored(cluster) == {"orders": 0}
+
+
+@pytest.mark.slow
+def test_an_advance_after_an_outage_waits_for_a_member_that_is_slow_to_return(cluster):
+    cluster.group("tills").reset("orders", to="earliest")
+    with connect(cluster) as wire:
+        member = join(wire, "orders")
+        settled(wire, "sync_group", 0, **member)
+    cluster.broker(0).restart()
+    with ThreadPoolExecutor() as pool, connect(cluster) as wire:
+        advance = pool.submit(cluster.clock.advance, days=30)
+        time.sleep(7)  # The pause between a client's attempts to connect.
+        settled(wire, "heartbeat", 0, **member)
+        advance.result()
+        assert stored(cluster) == {"orders": 0}
 
 
 def idle_member(cluster, protocol="classic"):

@@ -73,7 +73,7 @@ ClassicGroup::ClassicGroup(std::string id, const Settings* settings,
     } else if (members_.count(leader_.value_or("")) == 0) {
         leader_ = members_.begin()->first;
     }
-    update_subscriptions();
+    subscriptions_ = subscribed_topics();
 }
 
 ClassicGroup::ClassicGroup(std::string id, const Settings* settings, std::int32_t generation,
@@ -102,7 +102,7 @@ ClassicGroup::ClassicGroup(std::string id, const Settings* settings, std::int32_
     }
     leader_ = members_.begin()->first;
     protocol_ = select_protocol();
-    update_subscriptions();
+    subscriptions_ = subscribed_topics();
 }
 
 bool ClassicGroup::is_consumer_group() const {
@@ -371,13 +371,13 @@ void ClassicGroup::complete_join(Moment moment, Effects* effects) {
     if (members_.empty()) {
         protocol_.reset();
         transition(GroupState::empty, moment);
-        update_subscriptions();
+        subscriptions_ = subscribed_topics();
         write(effects);
         return;
     }
     protocol_ = select_protocol();
     transition(GroupState::completing_rebalance, moment);
-    update_subscriptions();
+    subscriptions_ = subscribed_topics();
     sync_deadline_ = moment.now + rebalance_timeout();
     for (auto& [id, member] : members_) {
         member.is_new = false;
@@ -418,20 +418,17 @@ std::string ClassicGroup::select_protocol() const {
     return std::string(best);
 }
 
-void ClassicGroup::update_subscriptions() {
-    subscriptions_.reset();
-    if (members_.empty()) {
-        subscriptions_.emplace();
-        return;
-    }
-    if (!is_consumer_group() || !protocol_) return;
+std::optional<std::set<std::string>> ClassicGroup::subscribed_topics() const {
     std::set<std::string> topics;
+    if (members_.empty()) return topics;
+    const auto protocol = state_ == GroupState::preparing_rebalance ? select_protocol() : protocol_;
+    if (!is_consumer_group() || !protocol) return std::nullopt;
     for (const auto& [id, member] : members_) {
-        const auto subscription = wire::parse_subscription(member.metadata(*protocol_));
-        if (!subscription) return;
+        const auto subscription = wire::parse_subscription(member.metadata(*protocol));
+        if (!subscription) return std::nullopt;
         topics.insert(subscription->topics.begin(), subscription->topics.end());
     }
-    subscriptions_ = std::move(topics);
+    return topics;
 }
 
 void ClassicGroup::transition(GroupState state, Moment moment) {

@@ -74,6 +74,8 @@ public:
     // are unknown, this is true for every topic.
     bool subscribes(const std::string& topic) const;
     bool knows_subscriptions() const { return subscriptions_.has_value(); }
+    // Returns the topics in the members' latest joins, even during a rebalance; nothing if unknown.
+    std::optional<std::set<std::string>> subscribed_topics() const;
 
     void join(const wire::JoinGroupRequest& request, const Joiner& joiner, Moment moment,
               Prng* random, Effects* effects);
@@ -154,7 +156,6 @@ private:
     bool all_joined() const;
     bool elect_joined_leader();
     std::string select_protocol() const;
-    void update_subscriptions();
     void send_assignments(Moment moment, Effects* effects);
     void cancel_syncs(ErrorCode error, Moment moment, Effects* effects);
     // Starts or completes a rebalance after members left (`member_left`), or after member ids were

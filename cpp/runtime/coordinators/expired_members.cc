@@ -1,12 +1,14 @@
 #include "runtime/coordinators/expired_members.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace pabal::runtime {
 namespace {
 
-// By default, clients send a heartbeat every three seconds.
-constexpr Duration time_to_find_coordinator = Duration::seconds(4);
+// The longer an outage lasts, the less often clients try to connect. By default, kafka-python
+// pauses for up to 36 seconds.
+constexpr Duration time_to_find_coordinator = Duration::seconds(40);
 // The two times are not read at the same instant.
 constexpr Duration smallest_jump = Duration::milliseconds(100);
 
@@ -19,7 +21,9 @@ bool is_same(const ExpiredMembers::Connection& left, const ExpiredMembers::Conne
 ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups)
     : clock_(clock),
       groups_(groups),
-      hold_(clock, [this] { return !unheard_groups_.empty() && clock_->now() < awaited_until_; }) {}
+      hold_(
+          clock, [this] { return !unheard_groups_.empty() && clock_->now() < awaited_until_; },
+          time_to_find_coordinator) {}
 
 void ExpiredMembers::loaded() {
     if (!hold_.has_effect()) return;
@@ -41,14 +45,15 @@ void ExpiredMembers::heard(const std::string& group, const std::string& member,
         clients, [&](const Client& client) { return is_same(client.connection, connection); });
     Client& client = known == clients.end() ? clients.emplace_back() : *known;
     client.connection = connection;
-    if (client.member != member) client.unread_topics.clear();
     client.member = member;
     client.is_spared = true;
+    client.has_seen_timeout = false;
     client.heard_at = clock_->now();
     client.heard_at_policy = clock_->policy_now();
 }
 
 void ExpiredMembers::left(const std::string& group, const Connection& connection) {
+    unheard_groups_.erase(group);
     const auto found = clients_.find(group);
     if (found == clients_.end()) return;
     for (Client& client : found->second)
@@ -61,14 +66,10 @@ void ExpiredMembers::note_timeouts() {
         const auto found = clients_.find(group);
         if (found == clients_.end()) continue;
         const std::set<std::string> unread_topics = groups_->unread_topics(group);
-        // The first timeout in a classic group starts a rebalance, which hides the subscriptions.
-        const auto summary = groups_->summary(group);
-        const bool is_rebalancing =
-            summary && summary->listed.group_state ==
-                           group::state_name(group::GroupState::preparing_rebalance);
         for (Client& client : found->second) {
             if (!groups_->has_member(group, client.member)) continue;
-            if (!is_rebalancing) client.unread_topics = unread_topics;
+            // At later timeouts, the members that read other topics may be gone.
+            if (!std::exchange(client.has_seen_timeout, true)) client.unread_topics = unread_topics;
             client.is_spared = has_clock_jumped(client);
         }
     }

@@ -27,8 +27,8 @@ public:
     // `clock` and `groups` outlive this object.
     ExpiredMembers(io::Clock* clock, const group::Shard* groups);
 
-    // To be called when the groups are loaded. An advance then waits briefly for their members to
-    // find this coordinator, which cannot yet tell live ones from dead ones.
+    // To be called when the groups are loaded. An advance then waits for their members to find
+    // this coordinator, which cannot yet tell live ones from dead ones.
     void loaded();
     // To be called for each request with which a client joins a group or stays in it.
     void heard(const std::string& group, const std::string& member, const Connection& connection);
@@ -50,7 +50,8 @@ private:
         Instant heard_at;  // In link time.
         Instant heard_at_policy;
         bool is_spared = true;                // False after a timeout in real time.
-        std::set<std::string> unread_topics;  // By its group, when it was last a member.
+        bool has_seen_timeout = false;        // In its group, since it was heard.
+        std::set<std::string> unread_topics;  // By its group, at the first such timeout.
     };
 
     bool has_clock_jumped(const Client& client) const;

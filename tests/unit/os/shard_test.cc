@@ -148,7 +148,7 @@ TEST(PolicyTimeTest, a_hold_that_never_ends_does_not_stop_an_advance) {
     const io::PeriodicCheck check{Duration::seconds(60), nullptr};
     bool has_run = false;
     shard.run([&] {
-        shard.hold_while([] { return true; });
+        shard.hold_while([] { return true; }, Duration::seconds(5));
         shard.at_check(shard.policy_now() + check.period, check, [&] { has_run = true; });
     });
     time->advance(Duration::seconds(600));
