@@ -116,6 +116,15 @@ IoResult<Offset> PartitionLog::flush() {
     return state_->recovery_point;
 }
 
+std::shared_ptr<io::File> PartitionLog::only_file_to_sync() const {
+    const State& log = *state_;
+    // The flush of a segment's first records has covered its name and all earlier segments.
+    if (!usable() || log.truncation_unsynced || log.recovery_point <= log.active().base())
+        return nullptr;
+    const auto file = log.active().file();
+    return file.ok() ? *file : nullptr;
+}
+
 IoResult<LogFlush> PartitionLog::prepare_close() {
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};

@@ -383,6 +383,8 @@ public:
     void flushed(const LogFlush& flush);
     // Does all three steps. Everything below the returned offset is durable.
     IoResult<Offset> flush();
+    // Returns the active `.log`, if a sync of this file alone makes all records durable; else null.
+    std::shared_ptr<io::File> only_file_to_sync() const;
     // Bytes appended since the last prepared flush.
     std::int64_t unflushed_bytes() const;
     // Writes what a clean shutdown leaves behind: the producer snapshot and complete index files.

@@ -419,6 +419,10 @@ private:
         Offset flushed{0};
     };
 
+    // What a flush syncs. The active `.log` alone is enough for an acknowledgement, but only a
+    // whole flush moves the recovery point and frees the journal.
+    enum class Flush : std::uint8_t { none, active_log, whole };
+
     struct WaitingBatch {
         record::ValidatedBatch batch;
         replication::RequiredAcks acks;
@@ -496,15 +500,19 @@ private:
     JournalWriter* usable_journal() const;
     // Flushes appended records as flush.messages demands, or adds `written` to the journal.
     void make_durable(const std::vector<log::WrittenBatches>& written);
-    bool flushing() const override { return flushing_; }
+    // Whether a commit or a flush that was asked for will make the records below `end` durable.
+    bool becomes_durable(Offset end) const;
+    bool flushing() const override;
     bool needs_journal(std::uint32_t life, Offset end) const override;
     bool journaled(std::uint32_t life, Offset from, Offset end) override;
     void made_durable() override;
     void note_durable();
     void begin_life();
     io::Task<ErrorCode> wait_for_disk(Waiter waiter, Instant deadline);
-    void want_flush() override;
+    void want_flush() override { want(Flush::whole); }
+    void want(Flush flush);
     io::Task<void> flush_while_wanted();
+    io::Task<void> sync_active_log(std::shared_ptr<io::File> file);
 
     PartitionContext* context_;
     Storage* storage_;
@@ -554,8 +562,8 @@ private:
     std::optional<LeaderEpoch> deleted_epoch_;
     bool awaits_reset_ = false;
     bool is_superseded_ = false;
-    bool flushing_ = false;
-    bool flush_wanted_ = false;
+    Flush running_flush_ = Flush::none;
+    Flush wanted_flush_ = Flush::none;
     bool flushes_paused_ = false;
     bool deleted_ = false;
     bool moved_away_ = false;    // Deleted here because it moved to other brokers or another shard.

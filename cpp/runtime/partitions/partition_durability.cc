@@ -3,6 +3,7 @@
 // neither readable nor acknowledged, to producers or to the leader.
 
 #include <algorithm>
+#include <utility>
 
 #include "base/probe.h"
 #include "io/gate.h"
@@ -42,14 +43,23 @@ bool Partition::needs_journal(std::uint32_t life, Offset end) const {
 bool Partition::may_claim_end() {
     // The fetched batches would have to wait for this sync on the shard, and block it.
     if (log_ && log_->truncation_is_unsynced()) {
-        if (!flushing_) want_flush();
+        if (!flushing()) want_flush();
         return false;
     }
     if (!log_ || !syncs_each_record()) return true;
     const Offset end = log_->log_end_offset();
     if (durable_end_ >= end) return true;
-    if (flush_target_ < end || !journaled_ || reset_pending_) want_flush();
+    if (!becomes_durable(end)) want_flush();
     return false;
+}
+
+bool Partition::becomes_durable(Offset end) const {
+    if (flush_target_ < end || reset_pending_) return false;
+    return journaled_ || std::max(running_flush_, wanted_flush_) == Flush::active_log;
+}
+
+bool Partition::flushing() const {
+    return running_flush_ != Flush::none && std::max(running_flush_, wanted_flush_) == Flush::whole;
 }
 
 // The journal, if new records may be added to it. They may not while the partition's directory is
@@ -64,10 +74,17 @@ void Partition::make_durable(const std::vector<log::WrittenBatches>& written) {
     const auto flush_messages = syncs_each_record() ? 1 : config_->log.flush_messages;
     if (flush_messages == INT64_MAX) return;
     const Offset end = log_->log_end_offset();
-    if (!written.empty() &&
-        journal_->add({id_, directory_name_, shared_from_this(), life_}, written)) {
-        journaled_ = true;
+    if (!written.empty()) {
         flush_target_ = end;
+        std::size_t bytes = 0;
+        for (const auto& each : written) bytes += each.head.size() + each.body.size();
+        // A sync of its own costs less than a second copy of a large write.
+        if (bytes <= context_->turn.shortest_bytes() &&
+            journal_->add({id_, directory_name_, shared_from_this(), life_}, written)) {
+            journaled_ = true;
+        } else {
+            want(Flush::active_log);
+        }
         return;
     }
     if (end - std::max(flush_target_, durable_end_) >= flush_messages) {
@@ -114,7 +131,7 @@ io::Task<bool> Partition::leave_journal(Instant deadline) {
     const auto self = shared_from_this();
     if (log_ && journaled_ && !reset_pending_) begin_life();
     bool in_time = true;
-    while (reset_pending_ && flushing_ && in_time)
+    while (reset_pending_ && running_flush_ != Flush::none && in_time)
         in_time = co_await flush_ended_.wait(&storage_->ports->clock, deadline);
     co_return !reset_pending_;
 }
@@ -134,7 +151,7 @@ io::Task<ErrorCode> Partition::durable(Offset end, Instant deadline) {
     const auto self = shared_from_this();
     if (!log_) co_return unavailable();
     if (durable_end_ >= end) co_return ErrorCode::none;
-    if (flush_target_ < end || !journaled_ || reset_pending_) want_flush();
+    if (!becomes_durable(end)) want_flush();
     const Waiter waiter{Offset(0), end, Offset(0), nullptr};
     const auto error = co_await wait_for_disk(waiter, deadline);
     co_return error;
@@ -161,10 +178,11 @@ io::Task<ErrorCode> Partition::wait_for_disk(Waiter waiter, Instant deadline) {
     co_return satisfied(waiter) ? ErrorCode::none : ErrorCode::kafka_storage_error;
 }
 
-void Partition::want_flush() {
-    flush_wanted_ = true;
-    if (flushing_ || flushes_paused_ || !log_) return;
-    flushing_ = true;
+void Partition::want(Flush flush) {
+    wanted_flush_ = std::max(wanted_flush_, flush);
+    if (wanted_flush_ == Flush::none || running_flush_ != Flush::none) return;
+    if (flushes_paused_ || !log_) return;
+    running_flush_ = wanted_flush_;
     io::detach(flush_while_wanted());
 }
 
@@ -172,8 +190,14 @@ io::Task<void> Partition::flush_while_wanted() {
     const auto self = shared_from_this();
     const BackgroundWork::Running task(&storage_->background);
     io::Disk* disk = &storage_->ports->disk;
-    while (flush_wanted_ && !flushes_paused_ && log_) {
-        flush_wanted_ = false;
+    while (wanted_flush_ != Flush::none && !flushes_paused_ && log_) {
+        running_flush_ = std::exchange(wanted_flush_, Flush::none);
+        const auto file = running_flush_ == Flush::active_log ? log_->only_file_to_sync() : nullptr;
+        if (file) {
+            co_await sync_active_log(file);
+            continue;
+        }
+        running_flush_ = Flush::whole;
         const auto generation = log_generation_;
         const auto life = life_;
         const std::uint64_t mark = journal_ ? journal_->mark() : 0;
@@ -215,20 +239,41 @@ io::Task<void> Partition::flush_while_wanted() {
         made_durable();
         flush_ended_.notify_all();
     }
-    flushing_ = false;
+    running_flush_ = Flush::none;
     flush_ended_.notify_all();
     // The log may have been opened again meanwhile.
-    if (flush_wanted_ && log_) want_flush();
+    want(wanted_flush_);
+}
+
+io::Task<void> Partition::sync_active_log(std::shared_ptr<io::File> file) {
+    REACHED("active-log-is-synced-alone");
+    const auto generation = log_generation_;
+    const auto life = life_;
+    const Offset end = log_->log_end_offset();
+    const std::function<IoStatus()> sync = [&] {
+        return SABOTAGED("active-log-is-not-synced") ? IoStatus() : file->sync();
+    };
+    const IoStatus status = co_await sync_patiently(storage_, io::DiskQueue::background, sync);
+    ++storage_->traffic.file_syncs;
+    if (!log_ || log_generation_ != generation) co_return;
+    if (!status.ok()) {
+        storage_->directories.fail(directory_, status.error().message);
+    } else if (life != life_) {
+        want_flush();
+    } else {
+        durable_end_ = std::max(durable_end_, end);  // Invariant: acked-never-lost.
+        made_durable();
+    }
 }
 
 io::Task<void> Partition::pause_flushes() {
     flushes_paused_ = true;
-    while (flushing_) co_await flush_ended_.wait(&storage_->ports->clock);
+    while (running_flush_ != Flush::none) co_await flush_ended_.wait(&storage_->ports->clock);
 }
 
 void Partition::resume_flushes() {
     flushes_paused_ = false;
-    if (flush_wanted_) want_flush();
+    want(wanted_flush_);
 }
 
 void Partition::change_journal(JournalWriter* journal) {

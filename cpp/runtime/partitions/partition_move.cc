@@ -10,14 +10,15 @@ namespace pabal::runtime {
 io::Task<void> Partition::detach_from_disk(Instant deadline) {
     const auto self = shared_from_this();
     bool in_time = co_await leave_journal(deadline);
-    while (flushing_ && in_time)
+    while (running_flush_ != Flush::none && in_time)
         in_time = co_await flush_ended_.wait(&storage_->ports->clock, deadline);
 }
 
 // Invariant: one-shard-per-partition.
 std::unique_ptr<MovingPartition> Partition::hand_over() {
-    if (!log_ || !log_->usable() || flushing_ || journaled_ || !waiters_.empty() ||
-        !writers_.is_free() || leader_->awaits_controller() || observers_.pin())
+    if (!log_ || !log_->usable() || running_flush_ != Flush::none || journaled_ ||
+        !waiters_.empty() || !writers_.is_free() || leader_->awaits_controller() ||
+        observers_.pin())
         return nullptr;
     // What the controller was told about the replica is kept by this shard.
     if (log_->is_damaged() || is_incomplete() || leader() == no_broker ||

@@ -19,6 +19,9 @@ namespace {
 constexpr Duration retry_interval = Duration::seconds(1);
 // Flushes that make room may fail, and are then repeated.
 constexpr Duration longest_wait_for_room = Duration::seconds(1);
+// With fewer bytes in flight, producers do not stream, and a commit does not wait for them.
+constexpr std::uint64_t least_expected_bytes = 128 << 10;
+constexpr Duration longest_gathering = Duration::milliseconds(2);
 constexpr Duration renewal_interval = Duration::seconds(60);
 // How long a renewal waits for the flushes, before it is put off.
 constexpr Duration drain_step = Duration::milliseconds(50);
@@ -91,6 +94,7 @@ bool JournalWriter::add(const Source& source, const std::vector<log::WrittenBatc
     auto& need = needs_[source.id];
     if (!need.log) need = {next_frame_, next_frame_, source.log};
     need.last = next_frame_;
+    if (gathered_ && pending_bytes_ >= expected_bytes_) gathered_->open();
     start();
     return true;
 }
@@ -171,6 +175,10 @@ io::Task<void> JournalWriter::commit_while_needed() {
     // Only this task uses the file, so only it may remove it.
     if (draining_ && needs_.empty()) co_await give_up_file();
     while (!pending_.empty() && running()) {
+        if (expected_bytes_ >= least_expected_bytes) {
+            co_await gather();
+            continue;
+        }
         std::uint64_t bytes = 0;
         std::size_t count = next_group(&bytes);
         if (!journal_->fits(bytes)) {
@@ -191,6 +199,18 @@ io::Task<void> JournalWriter::commit_while_needed() {
     }
     drop_pending();
     committing_ = false;
+}
+
+// A producer has few requests in flight, and sends the next ones when it is answered. If they just
+// missed this commit, each sync would serve only half of them.
+io::Task<void> JournalWriter::gather() {
+    if (pending_bytes_ < expected_bytes_ && storage_->ports->clock.now() < expected_until_) {
+        io::Gate gate(storage_->ports->clock);
+        gathered_ = &gate;
+        co_await storage_->background.wait(&gate, expected_until_);
+        gathered_ = nullptr;
+    }
+    expected_bytes_ = 0;
 }
 
 // Writes one frame with the first `count` entries and syncs it. False if it could not be written.
@@ -218,6 +238,7 @@ io::Task<bool> JournalWriter::commit(std::size_t count) {
         if (written.ok()) written = journal->append(entries, oldest);
         if (written.ok()) synced = journal->sync();
     };
+    const Instant began = storage_->ports->clock.now();
     co_await storage_->ports->disk.run(work);
     // The sync could not open the file. A sync that has lost writes fails with EIO instead.
     if (!synced.ok() && io::may_pass(synced.error())) written = synced;
@@ -241,10 +262,14 @@ io::Task<bool> JournalWriter::commit(std::size_t count) {
         if (running()) storage_->directories.fail(directory_, synced.error().message);
         co_return true;
     }
+    const Instant ended = storage_->ports->clock.now();
+    expected_until_ = ended + std::min(ended - began, longest_gathering);
+    expected_bytes_ = pending_bytes_;
     std::vector<JournaledLog*> changed;
     for (const auto& each : group) {
         if (!each.log) continue;
         storage_->traffic.journal_bytes += each.entry.size();
+        expected_bytes_ += each.entry.size();
         if (!each.log->journaled(each.life, each.entry.from, each.entry.end)) continue;
         if (changed.empty() || changed.back() != each.log.get()) changed.push_back(each.log.get());
     }

@@ -107,6 +107,7 @@ private:
     std::uint64_t tail(std::uint64_t frame) const;
     void start();
     io::Task<void> commit_while_needed();
+    io::Task<void> gather();
     io::Task<bool> commit(std::size_t count);
     io::Task<void> wait_for_room();
     io::Task<void> give_up_file();
@@ -131,6 +132,11 @@ private:
     std::uint64_t done_ = 0;
     std::vector<Waiter*> waiters_;
     io::Gate* room_ = nullptr;
+    // The bytes that producers had in flight when the last commit ended, and until when the next
+    // commit waits for as many.
+    std::uint64_t expected_bytes_ = 0;
+    Instant expected_until_;
+    io::Gate* gathered_ = nullptr;
     Instant retry_at_;
     bool enabled_ = false;
     bool committing_ = false;

@@ -95,6 +95,8 @@ const std::vector<Sabotage>& sabotages() {
          "loses new partitions because their directory is not synced", "directory_moves", 3},
         {"journal-is-not-synced", "acknowledges before the sync of the commit journal",
          "power_loss"},
+        {"active-log-is-not-synced", "acknowledges large batches before their sync",
+         "lone_broker"},
         {"journal-is-not-replayed", "does not replay the commit journal at startup", "power_loss"},
         {"clean-shutdown-marker-stays", "treats every shutdown as a clean one", "power_loss"},
         {"every-boot-is-the-same", "treats a loss of power as a killed process", "power_loss"},

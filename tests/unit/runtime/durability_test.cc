@@ -281,6 +281,26 @@ TEST(Durability, a_batch_too_large_for_the_journal_is_flushed) {
     }
 }
 
+TEST(Durability, a_large_batch_is_written_once_and_costs_one_sync) {
+    for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+        DataWorld world(seed, {{"pabal.shards.turn.bytes", "1000"}});
+        ASSERT_TRUE(world.start().ok());
+        world.create_topic("orders", 1, synced_topic);
+        Values written{"first"};
+        produce_to_all(world, 1, written.back());
+        for (const std::size_t size : {5000u, 10u, 3000u, 2000u, 20u, 4000u}) {
+            const auto before = world.partitions->traffic();
+            produce_to_all(world, 1, written.emplace_back(size, 'x'));
+            const auto after = world.partitions->traffic();
+            EXPECT_EQ(after.file_syncs - before.file_syncs, size > 1000 ? 1u : 0u);
+            EXPECT_EQ(after.journal_syncs - before.journal_syncs, size > 1000 ? 0u : 1u);
+        }
+        world.crash(sim::Death::power_lost);
+        ASSERT_TRUE(world.start().ok());
+        ASSERT_EQ(world.values(world.partition("orders")), written) << seed;
+    }
+}
+
 // A follower truncates records that its new leader lacks. The journal must not restore them.
 TEST(Durability, truncated_records_do_not_replace_later_ones) {
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
