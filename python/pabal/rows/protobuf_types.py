@@ -77,7 +77,8 @@ def _converter(descriptor: Any, lists_entries: bool) -> _Convert:
         if message.full_name == _TIMESTAMP:
             return _time
         if message not in messages:
-            unplanned.append((message, converted := []))
+            converted: list[tuple[str, _Convert]] = []
+            unplanned.append((message, converted))
             messages[message] = _of_fields(message.fields, converted)
         return messages[message]
 

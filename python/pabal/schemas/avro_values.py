@@ -22,7 +22,7 @@ _Fit = Callable[[Any], Any]
 _NUMBERS = (int, float, Real, Decimal)
 _FLOAT32_OVERFLOW = 2.0**128 - 2.0**103  # The least number that is rounded to infinity.
 # For each scalar type, the class of its usual values, and a magnitude below which these fit.
-_USUAL: dict[str, tuple[type | None, float]] = {
+_USUAL: dict[str, tuple[Any, float]] = {
     "null": (None, 0),
     "boolean": (bool, 2),
     "int": (int, 2**31),

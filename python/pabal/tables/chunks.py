@@ -265,7 +265,8 @@ def _record(
             content = item
         # A serializer gets the row itself, so only the fields of the key and the time are read.
         is_opaque = type(content) is dict or hasattr(content, "DESCRIPTOR")
-        data = content if recipe.value_serializer and is_opaque and not own else as_data(content)
+        is_kept = recipe.value_serializer and is_opaque and not own
+        data: Any = content if is_kept else as_data(content)
         fields = data if isinstance(data, dict) else ()
         recipe.check_fields(fields)
         if not is_record:
