@@ -65,14 +65,12 @@ bool is_hidden_in_json(const columns::Type& type) {
     }
 }
 
-}  // namespace
-
-ChangeKind change_kind(std::string_view headers) {
-    const std::string_view operation = columns::last_header(headers, "op");
-    if (operation == "snapshot") return snapshot_change;
-    const bool is_known = operation == "insert" || operation == "update" || operation == "delete";
-    return is_known ? logged_change : no_change;
+bool is_change(std::string_view headers) {
+    const std::string_view name = columns::last_header(headers, "op");
+    return name == "snapshot" || name == "insert" || name == "update" || name == "delete";
 }
+
+}  // namespace
 
 bool is_resent(std::string_view headers) {
     if (columns::last_header(headers, "resent").empty()) return false;
@@ -82,8 +80,7 @@ bool is_resent(std::string_view headers) {
 
 std::string_view unchanged_header(std::string_view headers) {
     const std::string_view header = columns::last_header(headers, "unchanged");
-    return header.starts_with('[') && change_kind(headers) != no_change ? header
-                                                                        : std::string_view();
+    return header.starts_with('[') && is_change(headers) ? header : std::string_view();
 }
 
 std::optional<std::vector<std::size_t>> unchanged_columns(std::string_view header,

@@ -18,10 +18,9 @@ inline constexpr auto layout_headers =
     std::to_array<std::string_view>({"columns", "pabal.types", "pabal.frame", "pabal.pandas",
                                      "pabal.key", "key_columns", "row_key"});
 
-// The values of the column "@change".
-enum ChangeKind : std::int64_t { no_change, logged_change, snapshot_change };
+// The values of the column "@change": whether a join of tables has made a row of first versions.
+enum ChangeKind : std::int64_t { no_change, later_change, first_change };
 
-ChangeKind change_kind(std::string_view headers);
 // Returns true if a source's repair has sent a row that the topic had already, or has deleted a row
 // in order to send it with another key.
 bool is_resent(std::string_view headers);

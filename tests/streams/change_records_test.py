@@ -72,15 +72,15 @@ def test_changes_of_a_database_count_in_their_order_whatever_their_times():
     assert test.table("pages")[KEY]["views"] == 2
 
 
-@pytest.mark.parametrize(("op", "expected"), [("snapshot", [1]), ("insert", [])])
-def test_the_row_of_a_snapshot_was_there_before_it(op, expected):
+@pytest.mark.parametrize("op", ["snapshot", "insert"])
+def test_the_first_row_of_a_key_counts_for_earlier_rows(op):
     site = Streams("site")
     site.stream("visits", Visit).join(site.table("pages", Page).drop("body"), on="page").to("seen")
     test = TestDriver(site)
     test.send("pages", Page(1, ""), key=KEY, headers={"op": op}, at="2026-01-01T10:00")
     test.send("pages", Page(2, ""), key=KEY, headers={"op": "update"}, at="2026-01-01T11:00")
     test.send("visits", Visit(1), at="2026-01-01T09:00")
-    assert [row["views"] for row in test.read("seen")] == expected
+    assert [row["views"] for row in test.read("seen")] == [1]
 
 
 def test_a_table_opens_debeziums_envelope():

@@ -240,18 +240,6 @@ def test_a_look_up_beyond_the_history_of_a_deleted_key_is_reported(how, reason):
     assert test.dropped().total(reason) == 1
 
 
-@pytest.mark.parametrize("how", ["inner", "left"])
-@pytest.mark.parametrize(("key", "count"), [("a", 1), ("unknown", 0)])
-def test_a_row_that_is_older_than_its_key_gets_a_warning(how, key, count, caplog):
-    program = Streams("past")
-    program.stream("rows", int).join(program.table("table", int), how=how).to("out")
-    test = TestDriver(program)
-    test.send("table", 1, key="a", at=5000)
-    test.send("rows", 2, 3, key=key, at=1000)
-    test.finish()
-    assert caplog.text.count("history=None") == count
-
-
 def test_several_tables_may_have_the_name_of_the_key():
     program = Streams("twice")
     rows = program.stream("hires", Person)

@@ -216,6 +216,8 @@ def version_at(updates: list[Event], key: str, time: float) -> tuple[int, int | 
     """The last update wins, so its time is not before those of the earlier ones."""
     own = [update for update in updates if update.key == key]
     versions = zip(accumulate((u.at for u in own), max), (u.id for u in own), strict=True)
+    if own and own[0].id % 5 and time < own[0].at:  # The first version counts for earlier rows.
+        return 0, value_at(updates, key, own[0].at)
     at, newest = max((version for version in versions if version[0] <= time), default=(0, 0))
     return at, newest if newest % 5 else None
 

@@ -1,4 +1,4 @@
-"""A look-up in a table that is made of others finds the same rows live and in a replay."""
+"""A look-up in a table that is made of others finds the row of its time, live and in a replay."""
 
 from __future__ import annotations
 
@@ -59,9 +59,18 @@ def by_foreign_key_model(rows, key):
 def test_each_order_meets_the_row_of_its_time(build, model, is_live, seed):
     events, expected = history(seed), []
     rows = {"left": {}, "right": {}, "third": {}, "orders": {}}
-    for _, topic, key, value in events:
+    first = {}  # In a replay, a key's first version also counts for earlier orders.
+    for second, topic, key, value in () if is_live else reversed(events):
+        rows[topic][key], first[topic, key] = value, second
+    states = {}
+    for second, topic, key, value in events:
         rows[topic][key] = value
-        if topic == "orders" and (found := model(rows, key)):
+        states[second] = {name: dict(table) for name, table in rows.items()}
+    for second, topic, key, value in events:
+        # That of a foreign-key join has the partner of its own time.
+        since = first.get(("left", key), 0) if build is by_foreign_key else 0
+        seen = states[second] | {"right": states[max(second, since)]["right"]}
+        if topic == "orders" and (found := model(seen, key)):
             expected.append((value, *found))
 
     program = Streams("versions")

@@ -182,7 +182,7 @@ private:
         answers_.keys.push_back(key);
         answers_.rows.push_back(row.exists ? row.cells : std::string_view());
         answers_.times.push_back(order_ ? time : std::max(time, row.time));
-        answers_.changes.push_back(row.is_first || !row.exists ? snapshot_change : no_change);
+        answers_.changes.push_back(row.is_first || !row.exists ? first_change : later_change);
         answers_.bytes += answer_bytes + row.cells.size();
     }
 
@@ -307,12 +307,12 @@ private:
             } else {
                 times[row] = std::max(times[row], version.time);
             }
-            const bool is_first = order_ && version.is_first &&
-                                  (!rows.columns[meta::count]->is_valid(row) ||
-                                   numbers_in(rows, meta::change)[row] == snapshot_change);
+            const bool is_first =
+                order_ && version.is_first &&
+                (times[row] == version.time || numbers_in(rows, meta::change)[row] == first_change);
             reader.read_row(version.cells);
             deleted.push_back(!version.exists);
-            changes.push_back(is_first ? snapshot_change : no_change);
+            changes.push_back(is_first ? first_change : later_change);
             ++row;
         }
         Frame left = new_rows(keys, std::move(times), std::move(reader).finish().columns);

@@ -82,7 +82,7 @@ private:
                 (left.is_first || !left.exists) && (right.is_first || !right.exists);
             times.push_back(time);
             deleted.push_back(exists ? 0 : 1);
-            changes.push_back(is_first ? snapshot_change : no_change);
+            changes.push_back(is_first ? first_change : later_change);
             readers[0].read_row(left.cells);
             readers[1].read_row(right.cells);
             return true;

@@ -18,6 +18,14 @@ TableStage::Version version_in(std::string_view value) {
     return {time, true, parts.rest(), kind == first_version};
 }
 
+std::string with_kind(std::string_view value, StoredVersion kind) {
+    const TableStage::Version version = version_in(value);
+    std::string changed;
+    put_signed(version.time, &changed);
+    put_signed(kind, &changed);
+    return changed += version.cells;
+}
+
 bool leaves_columns_out(const Frame& rows, std::uint32_t row) {
     return rows.columns[meta::unchanged] && rows.columns[meta::unchanged]->is_valid(row);
 }
@@ -111,15 +119,13 @@ void TableStage::accept(std::size_t, Frame rows) {
 
 std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Frame& values,
                                                      std::uint32_t row, Slot* slot) {
-    const bool is_of_table = input().is_table;
     const bool exists = !may_delete(input()) || numbers_in(rows, meta::deleted)[row] == 0;
-    const std::int64_t change = is_of_table ? numbers_in(rows, meta::change)[row] : no_change;
     const Version before = slot->exists() ? version_in(slot->value()) : Version();
     Time time = numbers_in(rows, meta::timestamp)[row];
     // The updates are in order, whatever the clocks of their writers say.
     if (history_ && !node_.orders_by_time) time = std::max(time, before.time);
-    const bool is_first =
-        (change == snapshot_change && !slot->exists()) || (before.is_first && time == before.time);
+    const bool is_later = input().is_table && numbers_in(rows, meta::change)[row] == later_change;
+    const bool is_first = slot->exists() ? before.is_first && time == before.time : !is_later;
 
     value_.clear();
     put_signed(time, &value_);
@@ -133,6 +139,7 @@ std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Fr
     latest_ = std::max(latest_, time);
 
     if (history_ && time < before.time) {
+        if (demote_first_version(slot, time) && exists) value_ = with_kind(value_, first_version);
         keep_version(slot->key().substr(1), value_, before.time);
         outdated_.push_back(row);
         return std::nullopt;
@@ -141,6 +148,21 @@ std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Fr
     replace(slot, before);
     if (!exists && !before.exists) return std::nullopt;
     return version_in(value_);
+}
+
+bool TableStage::demote_first_version(Slot* slot, Time time) {
+    const Version newest = version_in(slot->value());
+    const std::string entry = version_key(slot->key().substr(1), no_time);
+    const std::string_view first = newest.is_first ? slot->value() : state_.get(entry).value_or("");
+    if (first.empty() || version_in(first).time <= time) return false;
+    const std::string later = with_kind(first, later_version);
+    if (newest.is_first) {
+        state_.put(slot, later);
+    } else {
+        state_.erase(entry);
+        keep_version(slot->key().substr(1), later, newest.time);
+    }
+    return true;
 }
 
 void TableStage::replace(Slot* slot, const Version& before) {

@@ -20,7 +20,7 @@ public:
         Time time = no_time;
         bool exists = false;
         std::string_view cells;  // For `layout`.
-        // It is from a snapshot and the key had no earlier version, so it holds before `time` too.
+        // The key has no earlier version, so this one holds before `time` too.
         bool is_first = false;
 
         // Returns a deletion in place of a row that has failed a join's check.
@@ -66,6 +66,8 @@ private:
     // table.
     std::optional<Version> apply(const Frame& rows, const Frame& values, std::uint32_t row,
                                  Slot* slot);
+    // Makes a key's first version a later one if `time` is before it, and returns true if so.
+    bool demote_first_version(Slot* slot, Time time);
     // Makes `value_` the newest version of a key.
     void replace(Slot* slot, const Version& before);
     // Deletes a key whose time to live is over, and returns when that was.
