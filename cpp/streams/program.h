@@ -47,6 +47,7 @@ struct Source {
     columns::Schema schema;
     columns::Format format = columns::Format::json;
     std::optional<columns::Expression> time;  // A timestamp, or milliseconds since 1970.
+    bool needs_zone = false;                  // A text that `time` reads must have an offset.
     // How long a partition is silent before its time follows the clock. The planner fills it in
     // unless that could make a row late; then the time never does.
     std::optional<Duration> idle;
@@ -125,6 +126,7 @@ struct Call {
     std::shared_ptr<Function> function;
     std::optional<columns::Schema> schema;  // Of the results. Nothing if it only selects rows.
     bool serializes = false;                // It makes the values that a sink writes.
+    bool yields_many = false;               // A row may have several results.
 };
 
 // Turns the updates of a table into a stream, without the deletions.
@@ -336,6 +338,7 @@ struct Failure {
     std::string trace;
     Drop reason = Drop::failed;
     std::uint64_t count = 1;
+    bool needs_letter = false;  // Only a dead letter can keep the rows.
 };
 // Returns e.g. "map(invoice) failed for orders-2 at offset 17, field amount: ...".
 std::string text(const Failure& failure);

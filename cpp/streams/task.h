@@ -84,6 +84,7 @@ public:
         bool stops_at_end = false;
         bool closes_windows = true;  // When it does.
         bool is_exactly_once = true;
+        bool sorts_by_time = false;  // Each batch of a source, where the order of times matters.
         bool is_first_start = false;  // Nothing was ever committed for its inputs.
     };
 

@@ -14,7 +14,6 @@ from pabal.streams import (
     Streams,
     TestDriver,
     col,
-    from_epoch,
     record,
     session,
     tumbling,
@@ -114,24 +113,6 @@ def test_a_record_of_2100_is_a_dead_letter_and_moves_nothing() -> None:
     assert "ahead of the clock" in str(letter.headers["__streams.errors.message"])
     test.clock.advance(minutes=6)
     assert sums(test) == [5]
-
-
-@pytest.mark.parametrize(("time", "count"), [("at", 1), (from_epoch("at", "s"), 0), (None, 1)])
-def test_a_time_in_seconds_is_reported_once(
-    time: Any, count: int, caplog: pytest.LogCaptureFixture
-) -> None:
-    @dataclass
-    class Click:
-        at: int
-
-    site = Streams("site", on_drop="stop")
-    site.table("clicks", Click, time=time)
-    test, at = TestDriver(site, partitions=2), int(TEN.timestamp())
-    for partition in (0, 1):
-        test.send("clicks", Click(at), key=partition, at=at, partition=partition)
-    assert (len(test.table("clicks").scan()), dict(test.dropped())) == (2, {})
-    warning = f"clicks-0 at offset 0: its time, {at}, is read as milliseconds"
-    assert (len(caplog.records), caplog.text.count(warning)) == (count, count)
 
 
 def test_a_record_of_1970_has_a_window_unless_it_is_late() -> None:

@@ -91,6 +91,7 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     source.format = format_from(options["format"]);
     if (!deserializer.is_none()) source.deserializer = function_from(deserializer);
     if (options.has("time")) source.time = expression_from(options["time"]);
+    source.needs_zone = options.is_set("needs_zone");
     source.idle = options.optional_duration("idle");
     source.is_table = options.flag("is_table");
     source.is_global = options.flag("is_global");
@@ -119,7 +120,8 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
 }
 
 streams::Call call_action(const StepOptions& options, py::handle call) {
-    streams::Call action{function_from(call), std::nullopt, options.flag("serializes")};
+    streams::Call action{function_from(call), std::nullopt, options.flag("serializes"),
+                         options.is_set("yields_many")};
     if (const py::object result = call.attr("result"); !result.is_none()) {
         action.schema = schema_from(result.attr("schema"));
     }

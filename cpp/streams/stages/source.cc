@@ -13,6 +13,7 @@
 #include "columns/headers.h"
 #include "columns/json_cursor.h"
 #include "columns/json_reader.h"
+#include "columns/timestamps.h"
 #include "streams/change_records.h"
 #include "streams/record_keys.h"
 #include "streams/stages/stage.h"
@@ -25,9 +26,10 @@ namespace {
 constexpr Duration furthest_future = Duration::seconds(3600);
 // About 30,000 years, in milliseconds. Sums of such times cannot overflow.
 constexpr std::int64_t widest_timestamp = 1'000'000'000'000'000;
-// The years 1985 to 2128 in seconds, which as milliseconds are days in the first months of 1970.
-constexpr std::int64_t earliest_seconds = 500'000'000;
-constexpr std::int64_t latest_seconds = 5'000'000'000;
+// Dates since 2000 in other units, which `Topic.write` refuses too.
+constexpr std::int64_t earliest_seconds = 946'684'800;
+constexpr std::int64_t latest_seconds = 4'102'444'800;
+constexpr std::int64_t earliest_microseconds = 100'000'000'000'000;
 
 Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
@@ -57,13 +59,16 @@ public:
         Frame rows = without_resent(rows_of(partition, records));
         if (is_watching_spelling_) watch_spelling(rows);
         rows = with_read_keys(translated(std::move(rows)));
+        if (source_.needs_zone) check_zones(rows, &errors);
         rows = decode(std::move(rows), &errors);
         if (time_) rows.columns[meta::processing_time] = times_now(rows.row_count);
         if (time_) rows.columns[meta::timestamp] = extract_times(rows, partition, &errors);
+        if (time_ ? time_->type().kind == columns::Kind::integer : node_.is_timed)
+            check_units(rows, partition, &errors);
         if (node_.compares_times) check_times(rows, &errors);
         std::ranges::stable_sort(errors, {}, &columns::RowError::row);
         rows = without_failed(std::move(rows), errors);
-        if (time_ || node_.compares_times) warn_of_seconds(rows);
+        if (context_.options.sorts_by_time && node_.compares_times) rows = sorted(rows);
 
         SourceTime& time = times_.at(partition);
         std::vector<Time> seen = numbers_in(rows, meta::timestamp);
@@ -114,6 +119,7 @@ public:
         if (first.ec != std::errc() || first.ptr == end) return;
         if (std::from_chars(first.ptr + 1, end, arrival).ec != std::errc()) return;
         times_.at(partition).read(seen, arrival);
+        has_time_ = true;
     }
 
     void describe(std::vector<TaskStatus::Lane>* lanes) const override {
@@ -382,12 +388,8 @@ private:
 
     void read_change_headers(Frame* rows) const {
         const std::vector<std::string_view>& headers = rows->columns[meta::headers]->texts;
-        std::vector<std::int64_t> kinds(headers.size(), no_change);
         std::vector<std::string_view> unchanged(headers.size());
-        // With its own time, a table orders its rows by that.
-        if (!time_) std::ranges::transform(headers, kinds.begin(), change_kind);
         std::ranges::transform(headers, unchanged.begin(), unchanged_header);
-        rows->columns[meta::change] = share(column_of(columns::Kind::integer, std::move(kinds)));
         rows->columns[meta::unchanged] = share(bytes_column(std::move(unchanged)));
     }
 
@@ -446,19 +448,69 @@ private:
         return share(column_of(columns::Kind::timestamp, std::move(times)));
     }
 
-    // Such times still put rows in their order, so they do not fail.
-    void warn_of_seconds(const Frame& rows) {
+    static Frame sorted(const Frame& rows) {
         const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
-        const auto found = std::ranges::find_if(times, [](Time time) {
-            return time >= clamped_time(earliest_seconds) && time < clamped_time(latest_seconds);
-        });
-        if (found == times.end()) return;
-        warn_once(rows, static_cast<std::uint32_t>(found - times.begin()),
-                  fmt::format(
-                      "its time, {}, is read as milliseconds since 1970, but looks like seconds; "
-                      "if so, all windows and timestamps are wrong: use "
-                      "time=from_epoch(column, 's')",
-                      *found / 1000));
+        columns::Rows order = rows_where(rows.row_count, [](std::uint32_t) { return true; });
+        std::ranges::stable_sort(order, {}, [&](std::uint32_t row) { return times[row]; });
+        return take(rows, order);
+    }
+
+    // If a partition begins with such a time, the program is wrong, and must not use up its input.
+    void refuse_time(std::uint32_t row, const std::string& reason,
+                     std::vector<columns::RowError>* errors) {
+        if (has_time_) return errors->push_back({row, "", reason});
+        stop(fmt::format("{} cannot begin: {}", node_.step.label, reason));
+    }
+
+    void check_units(const Frame& rows, std::int32_t partition,
+                     std::vector<columns::RowError>* errors) {
+        const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
+        // Times that begin as small numbers may run on through the range of seconds.
+        Time first = times_.at(partition).seen();
+        for (std::uint32_t row = 0; row < rows.row_count && !context_.error; ++row) {
+            const std::int64_t number = times[row] / 1000;
+            const bool is_seconds = number >= earliest_seconds && number < latest_seconds;
+            const bool are_small = first != no_time && first < clamped_time(latest_seconds);
+            if (is_seconds ? !are_small : number >= earliest_microseconds) {
+                const std::string time = time_ ? text(*source_.time) : "column";
+                refuse_time(row,
+                            fmt::format("a time looks like {} since 1970, not milliseconds; name "
+                                        "its unit, as in time=from_epoch({}, '{}')",
+                                        is_seconds ? "seconds" : "microseconds or nanoseconds",
+                                        time, is_seconds ? "s" : "us"),
+                            errors);
+            } else if (!has_time_ || first == no_time) {
+                const bool is_tombstone = source_.is_table && numbers_in(rows, meta::deleted)[row];
+                if (is_tombstone || std::ranges::count(*errors, row, &columns::RowError::row))
+                    continue;
+                first = times[row];
+                has_time_ = true;
+            }
+        }
+    }
+
+    void check_zones(const Frame& rows, std::vector<columns::RowError>* errors) {
+        for (const std::size_t index : time_->reads()) {
+            if (index < meta::count) continue;
+            const columns::Field field{source_.schema[index - meta::count].name,
+                                       {columns::Kind::text}};
+            std::vector<columns::RowError> not_texts;
+            const Frame read = decode_values(source_.format, {field}, {true},
+                                             rows.columns.back()->texts, arena(), &not_texts);
+            for (std::uint32_t row = 0; row < rows.row_count && !context_.error; ++row) {
+                const std::string_view time = bytes_in(*read.columns[0], row);
+                if (!columns::parse_timestamp(time)) continue;
+                if (columns::has_offset(time)) {
+                    has_time_ = true;
+                    continue;
+                }
+                refuse_time(row,
+                            fmt::format("the time {} has no time zone; name it, as in "
+                                        "time={}.dt.replace_time_zone('UTC')",
+                                        time, text(*source_.time)),
+                            errors);
+            }
+        }
     }
 
     Time time_limit() const { return context_.now + furthest_future.to_microseconds(); }
@@ -494,6 +546,7 @@ private:
     bool is_watching_spelling_ = !source_.spelling_error.empty();
     std::string example_key_ = source_.example_key;
     bool may_respell_example_ = false;
+    bool has_time_ = false;  // A record has had a time that the program can read.
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.
