@@ -25,7 +25,7 @@ _IGNORED = frozenset(
         "checks",
     }
     | {"translator", "key_translator", "registry_of_values", "inferred", "detailed_types"}
-    | {"unused_times", "exact_columns", "needs_all_members"}
+    | {"unused_times", "exact_columns", "needs_all_members", "yields_many", "lacks_grace"}
 )
 # These say only which rows will be late, or what a record has that no step may use.
 _NOT_OUTLINED = frozenset({"grace", "late_topic", "wait", "schema"})

@@ -12,7 +12,7 @@ from pabal.streams.expressions.expr import Expr, IntoExpr
 from pabal.streams.expressions.outputs import named_expressions
 from pabal.streams.functions.keyed import fold_call, process_call
 from pabal.streams.node import Columns, Exprs, Node, Row, labelled, late_topic
-from pabal.streams.windows import Window, microseconds, optional_microseconds
+from pabal.streams.windows import Window, optional_microseconds
 
 if TYPE_CHECKING:
     from pabal.streams.stream import Stream
@@ -174,7 +174,7 @@ class Grouped(_Groups[T]):
         self,
         window: Window,
         *,
-        grace: Duration = 0,
+        grace: Duration | None = None,
         late: str | None = None,
         emit: Literal["final", "updates"] = "final",
     ) -> Windowed[T]:
@@ -184,8 +184,9 @@ class Grouped(_Groups[T]):
         ----------
         window : Window
             See `tumbling`, `hopping`, `sliding` and `session`.
-        grace : timedelta or float
-            How long a window stays open after its end, for rows that come out of order.
+        grace : timedelta or float, optional
+            How long a window stays open after its end, for rows that come out of order. On a
+            cluster, a window over event time needs it. In the test driver it is 0 by default.
         late : str, optional
             The topic for rows whose window has closed. Otherwise they go to the dead letters.
         emit : {"final", "updates"}
@@ -207,7 +208,8 @@ class Grouped(_Groups[T]):
             raise ValueError(f"emit must be 'final' or 'updates', not {emit!r}")
         options = {
             **window.options(),
-            "grace": microseconds(grace, "grace"),
+            "grace": optional_microseconds(grace, "grace") or 0,
+            "lacks_grace": grace is None,
             "late_topic": late_topic(late),
             "emits_updates": emit == "updates",
         }

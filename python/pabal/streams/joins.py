@@ -37,7 +37,7 @@ class Join:
         text(self.suffix, "suffix")
 
     def of_streams(
-        self, left_on: Exprs, right_on: Exprs, within: Within, grace: Duration, late: str | None
+        self, left_on: Exprs, right_on: Exprs, within: Within, grace: Duration | None, late: str | None
     ) -> Node:
         """Add the join of two streams."""
         bounds = within if isinstance(within, tuple) else (within, within)
@@ -50,7 +50,8 @@ class Join:
             right_key=_key(right_on),
             before=before,
             after=after,
-            grace=microseconds(grace, "grace"),
+            grace=0 if grace is None else microseconds(grace, "grace"),
+            lacks_grace=grace is None and (before, after) != (None, None),
             late_topic=late_topic(late),
         )
 

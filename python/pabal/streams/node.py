@@ -40,6 +40,7 @@ class Program(Protocol):
     on_error: OnError | None
     on_drop: OnError | None
     servers: Servers | None
+    _letters_on_cluster: str | None
     _steps: Steps
     _source_types: dict[str, RowType]
     _started_with: dict[str, Any]
@@ -106,9 +107,10 @@ class Node:
         label = labelled(verb, (name for name, _ in columns))
         return self.then("select", label, columns=columns, keeps_others=keeps_others)
 
-    def call(self, call: Call, *, serializes: bool = False) -> Node:
+    def call(self, call: Call, *, serializes: bool = False, yields_many: bool = False) -> Node:
         """Add a step that calls a function, perhaps the one that makes the values of a sink."""
-        return self.then("call", call.label, call=call, rows=call.result, serializes=serializes)
+        options: dict[str, Any] = {"serializes": serializes, "yields_many": yields_many}
+        return self.then("call", call.label, call=call, rows=call.result, **options)
 
     def with_joined_key(self) -> Node:
         """Return these rows for a step that goes by their key; see full_joins.py."""

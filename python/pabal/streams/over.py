@@ -40,9 +40,13 @@ class _Scope:
 
     key: Columns = (("all", literal(0)),)
     frame: Frame | None = None
-    grace: int = 0
+    grace: int | None = None
     name: str | None = None
     is_over: bool = False
+
+    @property
+    def waits(self) -> bool:
+        return (self.frame or {}).get("window") in ("tumbling", "sliding")
 
 
 @dataclass
@@ -55,8 +59,7 @@ class _Part:
 
     def rank(self) -> tuple[int, bool, str]:
         """Steps that wait come last, because they change the order of the rows."""
-        waits = (self.scope.frame or {}).get("window") in ("tumbling", "sliding")
-        return self.depth, waits, repr((self.scope.key, self.scope.frame))
+        return self.depth, self.scope.waits, repr((self.scope.key, self.scope.frame))
 
 
 def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
@@ -72,7 +75,7 @@ def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
             name = scope.name and f"{scope.name}-{part.depth}"
             node = with_aggregates(node, scope.key, [*part.aggregations.values()], name)
             continue
-        options = {"grace": scope.grace, "late_topic": "", **(scope.frame or {})}
+        options = {"grace": scope.grace or 0, "late_topic": "", **(scope.frame or {})}
         node = node.then(
             "over",
             labelled("over", (name for name, _ in scope.key)),
@@ -81,6 +84,7 @@ def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
             aggregations=list(part.aggregations.values()),
             emits_updates=False,
             ttl=None,
+            lacks_grace=scope.waits and scope.grace is None,
             **options,
         )
     return node, lowered if ordered else columns
@@ -137,7 +141,7 @@ class _Parts:
     def _aggregated(self, expression: Expr, scope: _Scope) -> Expr:
         if not is_aggregate(expression):  # A filter has made several of it.
             return self._of_arguments(expression, scope)
-        aggregate = self._of_arguments(expression, replace(scope, frame=None, grace=0))
+        aggregate = self._of_arguments(expression, replace(scope, frame=None, grace=None))
         depth, name = self._depth_of(aggregate), f"{aggregate!r} over {_place(scope)}"
         part = self.found.setdefault(repr((scope, depth)), _Part(scope, depth))
         while any(name in other.aggregations for other in self.found.values() if other is not part):
@@ -156,7 +160,7 @@ class _Parts:
             raise TypeError(f"{over!r} is within another over(); compute it in an earlier step")
         options = options_of(over)
         keys = [one for one in over._arguments[1:] if one._function != "option"]
-        grace, name = options.pop("grace", 0), options.pop("name", None)
+        grace, name = options.pop("grace", None), options.pop("name", None)
         frame = options or (_SAME_TIME if any(map(self._is_window_bound, keys)) else None)
         if self._step.shape.is_table and not options and not grace:
             frame = _WHOLE_TABLE

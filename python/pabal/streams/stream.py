@@ -243,7 +243,7 @@ class Stream(Flow[T]):
         ['green', 'tea']
         """
         call = stateless.flat_map_call(function, self._node.rows, returns=returns)
-        return Stream(self._node.call(call))
+        return Stream(self._node.call(call, yields_many=True))
 
     def map_batches(
         self, function: Callable[[Any], Any], *, returns: object = None, processes: int = 0
@@ -384,4 +384,4 @@ class Stream(Flow[T]):
             )
         if on is not None:
             left_on = right_on = on
-        return Stream(join.of_streams(left_on, right_on, within, grace or 0, late))
+        return Stream(join.of_streams(left_on, right_on, within, grace, late))

@@ -26,7 +26,7 @@ class LookingBack(Aggregating):
         self,
         *by: Expr | str | Iterable[Expr | str],
         window: Window | None = None,
-        grace: Duration = 0,
+        grace: Duration | None = None,
         name: str | None = None,
     ) -> Expr:
         """Compute this for each value of `by` apart. Each row stays a row, with its own key.
@@ -41,8 +41,8 @@ class LookingBack(Aggregating):
         window : Window, optional
             For aggregates such as `max`: each row gets that of its `tumbling` window, once this has
             closed, or that of the `sliding` window which ends with it.
-        grace : timedelta or float
-            How long rows wait for earlier ones, with `window` or `rolling`.
+        grace : timedelta or float, optional
+            How long rows wait for earlier ones. On a cluster, `window` and `rolling` need it.
         name : str, optional
             Names the state. Two branches of a stream with the same key need that.
 
@@ -60,7 +60,7 @@ class LookingBack(Aggregating):
         return self._call_by(
             "over",
             keys,
-            grace=microseconds(grace, "grace") or None,
+            grace=None if grace is None else microseconds(grace, "grace"),
             name=None if name is None else text(name, "name"),
             **({} if window is None else window.options()),
         )
