@@ -79,12 +79,12 @@ def eight_programs() -> pabal.Streams:
     orders.join(customers, on="customer").select("id", "name").to("orders-by-name")
 
     views = shop.stream("views", View)
-    clicks.join(views, on="ad", within=timedelta(minutes=10), how="left").to("attributed-clicks")
+    clicks.join(views, on="ad", within=600, grace=0, how="left").to("attributed-clicks")
 
     payments = shop.stream("payments", Payment)
     payments.unique("payment_id", within=timedelta(days=1)).to("payments-once")
 
-    visits = clicks.group_by("visitor").window(session(timedelta(minutes=30)))
+    visits = clicks.group_by("visitor").window(session(timedelta(minutes=30)), grace=0)
     visits.agg(pages=col("page").count(), entry=col("page").first(), exit=col("page").last()).to(
         "visits"
     )
@@ -134,7 +134,8 @@ def new_ledger(**more: pabal.streams.Expr) -> pabal.Streams:
 def windowed(idle: float) -> pabal.Streams:
     shop = pabal.Streams("shop")
     accounts = shop.stream("entries", Entry, idle=idle).group_by("account")
-    accounts.window(tumbling(minutes=1)).agg(n=col("id").count(), name="minutes").to("counts")
+    minutes = accounts.window(tumbling(minutes=1), grace=0)
+    minutes.agg(n=col("id").count(), name="minutes").to("counts")
     return shop
 
 

@@ -35,7 +35,7 @@ def partitions_of(running: Running, role: str) -> list[int]:
 def test_the_clock_closes_the_windows_of_resting_tasks(topics: Topics) -> None:
     shop = pabal.Streams("shop")
     accounts = shop.stream("entries", Entry, idle=1).group_by(record.key)
-    accounts.window(tumbling(minutes=1)).agg(n=col("id").count()).to("counts")
+    accounts.window(tumbling(minutes=1), grace=0).agg(n=col("id").count()).to("counts")
     with shop.start(topics.servers):
         send_one_entry_to_each_account(topics)
         eventually(lambda: len(topics.records("counts")) == ACCOUNTS)

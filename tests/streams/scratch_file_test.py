@@ -38,7 +38,7 @@ def test_only_state_that_is_read_again_is_copied(
         visits.group_by(record.key).agg(count).to("results")
     else:
         window = session(hours=1) if step == "session" else tumbling(hours=1)
-        visits.group_by(record.key).window(window).agg(count).to("results")
+        visits.group_by(record.key).window(window, grace=0).agg(count).to("results")
 
     servers = cluster.bootstrap_servers
     with pabal.Admin(servers) as admin, program.start(servers, state_dir=tmp_path, memory=16 << 20):

@@ -117,13 +117,13 @@ movements = shop.stream("movements", Movement)
 
 orders.join(customers, on="customer").select("id", "amount", "country").to("orders-by-country")
 
-clicks.join(views, on="ad", within=timedelta(minutes=10), how="left").to("attributed-clicks")
+clicks.join(views, on="ad", within=600, grace=0, how="left").to("attributed-clicks")
 
 payments.unique("payment_id", within=timedelta(days=1)).to("payments-once")
 
 (
     clicks.group_by("visitor")
-    .window(session(timedelta(minutes=30)))
+    .window(session(timedelta(minutes=30)), grace=0)
     .agg(pages=col("page").count(), entry=col("page").first(), exit=col("page").last())
     .to("visits")
 )

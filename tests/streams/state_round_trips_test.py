@@ -367,7 +367,7 @@ def test_a_window_starts_with_the_container_of_the_initial_value(caplog):
     unchanged = copy.copy(initial)
 
     def build(rows):
-        windows = rows.group_by("item").window(tumbling(minutes=1))
+        windows = rows.group_by("item").window(tumbling(minutes=1), grace=0)
         return windows.fold(initial, lambda x, o: append(x, o.amount), returns=deque[int])
 
     run = Run(build)

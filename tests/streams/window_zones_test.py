@@ -13,7 +13,7 @@ HOURS = tumbling(3600)
 
 def starts(cluster, window=HOURS):
     program = cluster.streams("counts", application_server="off", on_error="stop")
-    windows = program.stream("sales", time="at").group_by("shop").window(window)
+    windows = program.stream("sales", time="at").group_by("shop").window(window, grace=0)
     counts = windows.agg(n=col("shop").len()).filter(col("window_end") >= IN_UTC)
     counts.rename({"window_start": "start"}).to("out")
     program.run(until="end")

@@ -52,7 +52,7 @@ def program(job: str, id: str, source: str) -> pabal.Streams:
         case "map":
             orders.filter(col("amount") >= 500).select("id", "amount").to(id)
         case "window" | "decimal window":
-            minutes = orders.group_by(record.key).window(tumbling(minutes=1))
+            minutes = orders.group_by(record.key).window(tumbling(minutes=1), grace=0)
             totals = minutes.agg(count=col("amount").count(), total=col("amount").sum())
             totals.select("count", "total", start=col("window_start").dt.epoch("ms")).to(id)
         case "join":
@@ -77,16 +77,16 @@ def program_with_keys(job: str, id: str, source: str, within_ms: int) -> pabal.S
         case "keys sum":
             by_key.agg(total).select("total").to(id)
         case "keys window":
-            by_key.window(tumbling(hours=1)).agg(total).select("total").to(id)
+            by_key.window(tumbling(hours=1), grace=0).agg(total).select("total").to(id)
         case "keys session":
-            by_key.window(session(hours=1)).agg(total).select("total").to(id)
+            by_key.window(session(hours=1), grace=0).agg(total).select("total").to(id)
         case "keys unique":
             payments.unique(within=86_400).to(id)
         case "keys lookup":
             payments.join(shop.table(f"{source}-lookup", Price)).select("id", "price").to(id)
         case "keys join":
             prices = shop.stream(f"{source}-join", Price)
-            payments.join(prices, within=within_ms / 1000).select("id", "price").to(id)
+            payments.join(prices, within=within_ms / 1000, grace=0).select("id", "price").to(id)
     return shop
 
 

@@ -389,7 +389,7 @@ LINES = {
     "Stream": {
         **_FLOW,
         _COLLECT.format(""): _FRAMES,
-        'flow.group_by("shop").window(tumbling(minutes=1))': (
+        'flow.group_by("shop").window(tumbling(minutes=1), grace=30)': (
             "window group_by_dynamic rolling resample windowed_by"
         ),
     },

@@ -86,14 +86,14 @@ def add_cost(total: Decimal, order: Order) -> Decimal:
     return total + order.cups * order.price
 
 
-def program() -> pabal.Streams:
-    """Returns the program."""
+def program(grace: int | None = 0) -> pabal.Streams:
+    """Returns the program. Up to format 8, its windows named no grace."""
     shop = pabal.Streams("shop", on_error="stop")
     orders = shop.stream("orders", Order, idle=IDLE)
     customers = shop.table("customers", Customer, idle=IDLE)
     _aggregate(orders, customers)
-    _count_in_windows(orders)
-    _join(shop, orders, customers)
+    _count_in_windows(orders, grace)
+    _join(shop, orders, customers, grace)
     orders.unique("customer", "item", within=timedelta(hours=1)).select("id").to("first-orders")
     orders.group_by("customer").process(Bill).to("bills")
     return shop
@@ -123,7 +123,7 @@ def _aggregate(orders: Stream[Order], customers: Table[Customer]) -> None:
     customers.group_by("country").agg(customers=col("country").count()).table("countries")
 
 
-def _count_in_windows(orders: Stream[Order]) -> None:
+def _count_in_windows(orders: Stream[Order], grace: int | None) -> None:
     cups, by_item = col("cups").sum(), orders.group_by("item")
     minute = col("window_start").dt.minute()
     (
@@ -133,24 +133,25 @@ def _count_in_windows(orders: Stream[Order]) -> None:
         .to("tumbling")
     )
     (
-        by_item.window(hopping(minutes=20, every=600))
+        by_item.window(hopping(minutes=20, every=600), grace=grace)
         .agg(cups=cups)
         .select("item", minute, "cups")
         .to("hopping")
     )
-    by_item.window(tumbling(hours=1)).fold(Decimal(0), add_cost).select("item", "value").to(
-        "hourly"
-    )
+    hours = by_item.window(tumbling(hours=1), grace=grace)
+    hours.fold(Decimal(0), add_cost).select("item", "value").to("hourly")
     (
         orders.group_by("customer")
-        .window(session(minutes=5))
+        .window(session(minutes=5), grace=grace)
         .agg(cups=cups)
         .select("customer", minute, "cups")
         .to("sessions")
     )
 
 
-def _join(shop: pabal.Streams, orders: Stream[Order], customers: Table[Customer]) -> None:
+def _join(
+    shop: pabal.Streams, orders: Stream[Order], customers: Table[Customer], grace: int | None
+) -> None:
     payments = shop.stream("payments", Payment, idle=IDLE)
     calls = shop.stream("calls", str, idle=IDLE)
     cards = shop.table("cards", Card, history=None, idle=IDLE)
@@ -164,7 +165,7 @@ def _join(shop: pabal.Streams, orders: Stream[Order], customers: Table[Customer]
     orders.join(cards, on="customer").select("id", "credit").to("orders-by-card")
     orders.join(menu, on="item").select("id", "value").to("orders-by-kind")
     (
-        orders.join(payments, left_on="id", right_on="order", within=600, how="full")
+        orders.join(payments, left_on="id", right_on="order", within=600, grace=grace, how="full")
         .select("id", "price", "paid")
         .to("orders-paid")
     )

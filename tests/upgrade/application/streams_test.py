@@ -137,7 +137,7 @@ def restored_count(running: pabal.streams.Running) -> int:
 def test_a_program_goes_on_with_its_state(origin: str) -> None:
     if origin == "changelogs":
         shutil.rmtree("state")
-    shop = program()
+    shop = program(grace=None)
     with opened() as cluster:
         topics = set(cluster.topics())
         send(cluster, NEW)
