@@ -128,6 +128,7 @@ struct Driver::World {
         };
         given.global = [this](std::size_t part) { return runner({part, 0}).task.get(); };
         given.stops_at_end = stops_at_end;
+        given.sorts_by_time = options.sorts_by_time;
         one.task = std::make_unique<Task>(&layout, id, std::move(given), options.now);
         for (const TaskInput& input : inputs_of(layout, id)) {
             auto& partition =
@@ -164,8 +165,9 @@ struct Driver::World {
             if (input.position < offsets.size() && one.task->wants(index)) {
                 has_worked = true;
                 if (chance(3)) continue;
-                const std::size_t most =
-                    random ? 1 + random->below(chance(4) ? 200 : 8) : driver_batch_records;
+                const std::size_t most = random ? 1 + random->below(chance(4) ? 200 : 8)
+                                         : options.sorts_by_time ? offsets.size()
+                                                                 : driver_batch_records;
                 std::vector<Record> batch;
                 for (; input.position < offsets.size() && batch.size() < most; ++input.position) {
                     const StoredRecord& record = input.topic->records[offsets[input.position]];

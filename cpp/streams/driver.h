@@ -25,6 +25,8 @@ public:
         // commit and save their state.
         std::optional<std::uint64_t> seed;
         bool crashes = false;  // The seed also places crashes.
+        // Sources read all their records at once, in the order of their times.
+        bool sorts_by_time = false;
     };
     struct StoredRecord {
         std::optional<std::string> key;

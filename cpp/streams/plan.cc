@@ -142,6 +142,31 @@ void let_streams_wait_for_tables(Plan* plan) {
     }
 }
 
+// Returns true if the step yields one row at most for each row, and would not count a row twice.
+bool passes_on(const Step& step) {
+    if (const auto* call = std::get_if<Call>(&step.action)) return !call->yields_many;
+    return is_one_of<Source, Select, Filter, Merge, WithKey, ToStream, Table, JoinTable, Send,
+                     Receive, Order>(step);
+}
+
+void mark_unused_topics(Plan* plan) {
+    std::multiset<std::size_t> read_nodes;
+    std::multiset<std::size_t> read_topics;
+    for (const Plan::Node& node : plan->nodes) {
+        read_nodes.insert(node.step.inputs.begin(), node.step.inputs.end());
+        if (is_one_of<Source>(node.step)) read_topics.insert(node.topic);
+    }
+    for (Plan::Node& node : plan->nodes) {
+        if (is_one_of<Source>(node.step) && read_topics.count(node.topic) == 1)
+            node.unused_topics = {plan->topics[node.topic].name};
+        for (const std::size_t index : node.step.inputs) {
+            const Plan::Node& input = plan->nodes[index];
+            if (read_nodes.count(index) == 1 && passes_on(input.step))
+                node.unused_topics.insert(input.unused_topics.begin(), input.unused_topics.end());
+        }
+    }
+}
+
 Duration beat_of(const Plan& plan) {
     Duration beat = longest_beat;
     for (const Plan::Node& node : plan.nodes) {
@@ -201,6 +226,7 @@ Result<std::shared_ptr<const Plan>> make_plan(Program program) {
     mark_uses_of_time(&plan);
     choose_idle_times(&plan);
     let_streams_wait_for_tables(&plan);
+    mark_unused_topics(&plan);
     for (Plan::Store& store : plan.stores) describe_store(plan, &store);
     plan.beat = beat_of(plan);
     plan.fingerprint = fingerprint_of(plan);

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -72,6 +73,8 @@ struct Plan {
         bool keeps_versions = false;  // A join of tables; see stages/update_order.h.
         // For a step that reads a topic: the joins that may pause it until their tables catch up.
         std::vector<std::size_t> waits_for;
+        // The source topics whose records are only passed on until they reach this step.
+        std::set<std::string> unused_topics;
     };
 
     // Steps that are connected without a topic between them. A task runs one partition of a part.

@@ -3,13 +3,22 @@
 from __future__ import annotations
 
 import logging
+import re
 import threading
 import time
 
 import pytest
 
 import pabal
-from pabal.streams import Streams, StreamsError, TestDriver, col, hopping, tumbling
+from pabal.streams import (
+    FailedRecordError,
+    Streams,
+    StreamsError,
+    TestDriver,
+    col,
+    hopping,
+    tumbling,
+)
 from pabal.streams.live import log_warnings
 from streams.live import START, eventually
 
@@ -18,8 +27,8 @@ STEP = "group_by(value).tumbling(1s).agg(n)"
 
 def counting(window=None, idle=None, **options):
     program = Streams("count", **options)
-    rows = program.stream("in", str, idle=idle).group_by("value").window(window or tumbling(1))
-    rows.agg(n=col("value").len()).to("out")
+    rows = program.stream("in", str, idle=idle).group_by("value")
+    rows.window(window or tumbling(1), grace=0).agg(n=col("value").len()).to("out")
     return program
 
 
@@ -101,7 +110,7 @@ def test_drops_are_logged_once_and_then_as_a_sum(cluster, caplog):
     with program.start(cluster) as running:
         running.wait_until_caught_up()
         assert running.dropped() == {(STEP, "late"): 5}
-        assert 'reason="late"} 5' in running.metrics()
+        assert re.search(r'reason="late".*} 5\b', running.metrics())
         assert "dropped rows" in running._repr_html_()
 
 
@@ -155,7 +164,8 @@ def test_a_result_that_its_topic_refuses_is_a_dead_letter(cluster):
     send(cluster, "in", [b"x" * 9000] * 50 + [b"x" * 30_000])
     program = Streams("copy", dead_letters="dead")
     program.stream("in", str).to("small")
-    program.run(cluster, until="end")
+    with pytest.raises(FailedRecordError, match="has written rows to dead"):
+        program.run(cluster, until="end")
     assert (len(values(cluster, "small")), len(values(cluster, "dead"))) == (50, 1)
 
 
@@ -183,8 +193,8 @@ def test_a_slow_function_gets_released_rows_in_portions(cluster, is_window):
     send(cluster, "in", [b"%d" % n for n in range(600)], timestamps=[START] * 600)
     program = Streams("slow")
     grouped = program.stream("in", str).group_by("value")
-    counts = (grouped.window(tumbling(1)) if is_window else grouped).agg(n=col("value").len())
-    counts.peek(notify).to("out")
+    grouped = grouped.window(tumbling(1), grace=0) if is_window else grouped
+    grouped.agg(n=col("value").len()).peek(notify).to("out")
     cluster.create_topic("out", partitions=1)
     with cluster.consumer(isolation_level="read_committed") as reader:
         program.run(cluster, until="end")

@@ -108,7 +108,8 @@ def test_the_eight_programs_give_the_same_results(tmp_path: Path) -> None:
         with subprocess.Popen([*command, cluster.bootstrap_servers, str(tmp_path)]) as java:
             watchdog.watch_process(java.pid)
             try:
-                shop.run(cluster, until="end")
+                with pytest.raises(pabal.streams.FailedRecordError, match="ZeroDivisionError"):
+        shop.run(cluster, until="end")
                 assert any(java_has_ended() for _ in attempts(monotonic() + PATIENCE, longest=0.5))
             finally:
                 java.kill()

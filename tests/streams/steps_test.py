@@ -202,12 +202,11 @@ def test_a_frame_is_sent_with_its_keys_and_times(shop: Streams) -> None:
     assert (written.key, written.timestamp) == ('["tea",2]', TEN)
 
 
-def test_apply_warns_of_late_rows(shop: Streams) -> None:
+def test_apply_sorts_the_rows_of_a_window(shop: Streams) -> None:
     shop.stream("in", int, time="value").group_by(k=0).window(tumbling(1)).agg(
         n=col("value").count()
     ).to("out")
-    with pytest.warns(RuntimeWarning, match="left out 1 late row; sort the input by time"):
-        assert len(shop.apply({"in": [5000, 1000]})["out"]) == 1
+    assert len(shop.apply({"in": [5000, 1000]})["out"]) == 2
 
 
 def dividing(**options: Any) -> TestDriver:

@@ -13,7 +13,7 @@ import pydantic
 import pytest
 
 from pabal import Producer
-from pabal.streams import Streams, TestDriver, col, record
+from pabal.streams import FailedRecordError, Streams, TestDriver, col, record
 
 
 @dataclass
@@ -340,5 +340,6 @@ def test_a_program_on_a_cluster(cluster):
             producer.send("events", value).result()
     shop, events, failures = program()
     seen = seen_by(events)
-    shop.run(cluster, until="end")
+    with pytest.raises(FailedRecordError, match="field 'amount'"):
+        shop.run(cluster, until="end")
     assert (seen, [each.offset for each in failures]) == (EVENTS[:1], [1])

@@ -64,9 +64,10 @@ class DriverObject {
 public:
     DriverObject(std::shared_ptr<streams::Plan> plan, std::int32_t partitions,
                  std::map<std::string, std::int32_t> topic_partitions, std::int64_t now,
-                 std::optional<std::uint64_t> seed, bool crashes) {
+                 std::optional<std::uint64_t> seed, bool crashes, bool sorts_by_time) {
         auto started = Driver::start(
-            std::move(plan), {partitions, std::move(topic_partitions), {now}, seed, crashes});
+            std::move(plan),
+            {partitions, std::move(topic_partitions), {now}, seed, crashes, sorts_by_time});
         if (!started) raise_driver_error("ValueError", started.error());
         driver_ = std::move(*started);
     }
@@ -166,9 +167,9 @@ void bind_driver(py::module_& module) {
     py::class_<DriverObject>(module, "Driver", py::is_final())
         .def(py::init<std::shared_ptr<streams::Plan>, std::int32_t,
                       std::map<std::string, std::int32_t>, std::int64_t,
-                      std::optional<std::uint64_t>, bool>(),
+                      std::optional<std::uint64_t>, bool, bool>(),
              py::arg("plan").none(false), py::arg("partitions"), py::arg("topic_partitions"),
-             py::arg("now"), py::arg("seed"), py::arg("crashes"))
+             py::arg("now"), py::arg("seed"), py::arg("crashes"), py::arg("sorts_by_time") = false)
         .def("append", &DriverObject::append)
         .def("process", [](DriverObject& self) { self.run(&Driver::process); })
         .def("settle", [](DriverObject& self) { self.run(&Driver::settle); })

@@ -97,6 +97,7 @@ void bind_failure(py::module_& module) {
             "reason", [](const Failure& f) { return streams::drop_names.at(index_of(f.reason)); },
             "``failed``, ``late``, ``partly_late``, ``outdated`` or ``lost``.")
         .def_readonly("count", &Failure::count, "The number of rows that it stands for.")
+        .def_readonly("_needs_letter", &Failure::needs_letter)
         .def_readonly("step", &Failure::step, "The step, e.g. ``map(invoice)``.")
         .def_property_readonly("topic", of_source_record(&Failure::topic),
                                "None if the row has no source record, as a window's result.")
@@ -161,6 +162,12 @@ void bind_parts_of_plan(py::module_& module) {
         .def_readonly("part", &Plan::Node::part)
         .def_property_readonly("topic", index_or_none(&Plan::Node::topic))
         .def_readonly("topics", &Plan::Node::topics)
+        .def_property_readonly("has_own_times",
+                               [](const Plan::Node& n) {
+                                   const auto* source = std::get_if<streams::Source>(&n.step.action);
+                                   return source && source->time &&
+                                          text(*source->time) != "record.processing_time";
+                               })
         .def_readonly("keeps_versions", &Plan::Node::keeps_versions)
         .def_property_readonly("late_topic", index_or_none(&Plan::Node::late_topic))
         .def_property_readonly("store", index_or_none(&Plan::Node::store));

@@ -1,6 +1,7 @@
-// Joins a stream with what a table said at the time of each row. A row waits until the table has
-// passed its time or is at its end. After a start, rows wait for the table's end in any case,
-// because a table is not always written in the order of its timestamps.
+// Joins a stream with what a table said at the time of each row; a key's first version also counts
+// for earlier rows. A row waits until the table has passed its time or is at its end. After a
+// start, rows wait for the table's end in any case, because a table is not always written in the
+// order of its timestamps.
 #include <algorithm>
 
 #include "streams/join_columns.h"
@@ -63,8 +64,11 @@ public:
         if (held_->earliest() < limit) context_.has_more = true;
         is_waiting_ = !table.was_at_end || (!held_->empty() && table.reach != end_of_time);
         const Progress progress = held_->behind(stream);
-        // The end of a run keeps the versions that the next run may need.
-        if (progress.time != end_of_time) table_.join_reached(this, progress.time);
+        // A run that stops at the end keeps all versions until then, for rows in any order.
+        if (!context_.options.stops_at_end || (progress.is_finished && held_->empty())) {
+            reached_ = std::max(reached_, progress.last_time());
+            table_.join_reached(this, reached_);
+        }
         return progress;
     }
 
@@ -92,6 +96,14 @@ private:
         return shifted(std::max(table.time, std::min(table.reach, time)), -wait);
     }
 
+    // Returns the earliest time for which a row with this "@seen" is sure to find its version.
+    Time horizon(Time seen) {
+        const Task::Options& options = context_.options;
+        if (options.stops_at_end && options.is_first_start) return no_time;
+        if (options.stops_at_end) seen = first_seen_ = std::min(first_seen_, seen);
+        return table_.horizon(std::max(seen, reached_));
+    }
+
     void look_up(Frame rows, const columns::Column& keys) {
         const std::vector<TableStage::Version> newest = table_.newest(keys);
         RowReader reader(&right_layout_, arena());
@@ -100,7 +112,7 @@ private:
         const columns::Rows kept = rows_where(rows.row_count, [&](std::uint32_t row) {
             const Time at = numbers_in(rows, meta::timestamp)[row];
             // Older versions may or may not be gone, and the result must not depend on that.
-            const Time time = std::max(at, table_.horizon(numbers_in(rows, meta::seen)[row]));
+            const Time time = std::max(at, horizon(numbers_in(rows, meta::seen)[row]));
             const TableStage::Version version =
                 table_.as_of(keys.texts[row], newest[row], time, arena()).unless_marked(marks_);
             const bool is_doubtful = !version.exists && time > at;
@@ -108,11 +120,6 @@ private:
                 (is_doubtful && join_.kind == JoinKind::inner)) {
                 late.push_back(row);
                 return false;
-            }
-            if (!version.exists && newest[row].exists && newest[row].time > time) {
-                warn_once(rows, row,
-                          "it has no match, because the table got its key only after the row's "
-                          "time; to match the newest rows, give the table history=None");
             }
             if (!version.exists && join_.kind == JoinKind::inner) return false;
             if (is_doubtful) doubtful.push_back(row);
@@ -136,6 +143,8 @@ private:
     KeyMaker maker_;                // For a global table, which needs no repartitioning.
     std::optional<HeldRows> held_;  // For the others.
     bool is_waiting_ = true;
+    Time reached_ = no_time;         // What the table was told last.
+    Time first_seen_ = end_of_time;  // The smallest "@seen" of this run.
     Time latest_ = no_time;  // The greatest "@seen" of the held rows, and when the last one came.
     Time arrival_ = context_.started;
 };

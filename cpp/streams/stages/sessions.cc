@@ -41,7 +41,6 @@ public:
 
     void accept(std::size_t, Frame given) override {
         const Frame rows = without_late(with_arguments(std::move(given)), delay_);
-        report_partly_late(rows, delay_ - gap_);
         const auto [slots, key_of_row] =
             state_.group(entry_keys(*rows.columns[meta::key], arena()));
         std::vector<KeySessions> keys;
@@ -55,12 +54,15 @@ public:
             }
         }
         columns::Rows groups(rows.row_count);
+        columns::Rows partly_late;  // They begin a session that may belong to a closed one.
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
             const Time at = numbers_in(rows, meta::timestamp)[row];
             const Time now = std::max(numbers_in(rows, meta::seen)[row], time());
-            groups[row] =
-                static_cast<std::uint32_t>(place(at, now, &keys[key_of_row[row]], &merged));
+            const Session joined = place(at, now, &keys[key_of_row[row]], &merged);
+            groups[row] = static_cast<std::uint32_t>(joined.group);
+            if (joined.first == at && at + delay_ - gap_ < now) partly_late.push_back(row);
         }
+        drop(Drop::partly_late, rows, partly_late);
 
         reset(merged.size());
         const auto root = [&](std::size_t group) {
@@ -97,8 +99,8 @@ private:
 
     Time closes_at(const Session& session) const { return session.last + delay_ + 1; }
 
-    // Adds a row to the sessions of its key, merges those that it connects, and returns its group.
-    std::size_t place(Time at, Time now, KeySessions* key, DisjointSets* merged) {
+    // Adds a row to the sessions of its key, merges those that it connects, and returns its own.
+    Session place(Time at, Time now, KeySessions* key, DisjointSets* merged) {
         std::vector<Session>& sessions = key->sessions;
         while (key->closed_count < sessions.size() &&
                closes_at(sessions[key->closed_count]) <= now) {
@@ -121,7 +123,7 @@ private:
         if (joined.group == none) joined.group = merged->add();
         sessions.insert(std::ranges::upper_bound(sessions, joined.last, {}, &Session::last),
                         joined);
-        return joined.group;
+        return joined;
     }
 
     void close(Slot* slot, Time limit, Results* results) {

@@ -16,35 +16,6 @@ namespace {
 
 constexpr std::size_t longest_error_header = 8 << 10;
 
-// Returns true if the step yields one row at most for each row, and would not count a row twice.
-bool passes_on(const Step& step) {
-    if (is_one_of<Call>(step)) return !step.label.starts_with("flat_map(");
-    return is_one_of<Source, Select, Filter, Merge, WithKey, ToStream, Table, JoinTable, Send,
-                     Receive, Order>(step);
-}
-
-// Returns true if the records of the topic are only passed on until they reach this node.
-bool is_only_user(const Plan& plan, const Plan::Node& user, std::string_view topic) {
-    std::size_t last = none;
-    for (std::size_t index = 0; index < plan.nodes.size(); ++index) {
-        const Plan::Node& node = plan.nodes[index];
-        if (is_one_of<Source>(node.step) && plan.topics[node.topic].name == topic) {
-            if (last != none) return false;
-            last = index;
-        }
-    }
-    while (last != none && &plan.nodes[last] != &user) {
-        const auto follows = [&](const Plan::Node& node) {
-            return std::ranges::count(node.step.inputs, last) != 0;
-        };
-        if (std::ranges::count_if(plan.nodes, follows) != 1 || !passes_on(plan.nodes[last].step))
-            return false;
-        last = static_cast<std::size_t>(std::ranges::find_if(plan.nodes, follows) -
-                                        plan.nodes.begin());
-    }
-    return last != none;
-}
-
 // Returns the headers of the record, followed by those of Kafka Streams' dead letters (KIP-1034),
 // and by what resending needs: the program, whether the letter lacks the source's record, and
 // whether other steps may have used that record.
@@ -67,7 +38,8 @@ std::string dead_letter_headers(std::string_view original, const Failure& failur
     for (const auto& [name, value] : added)
         headers.push_back({name, std::string_view(value).substr(0, longest_error_header)});
     if (!is_copy) headers.push_back({"__streams.errors.copy.omitted", "not available"});
-    if (has_record && !is_only_user(plan, node, failure.topic))
+    if (failure.reason == Drop::partly_late ||
+        (has_record && !node.unused_topics.contains(failure.topic)))
         headers.push_back({"__streams.errors.partly.handled", "true"});
     return columns::changed_headers(original, {}, headers);
 }
@@ -82,7 +54,7 @@ std::string_view explanation_of(Drop reason) {
                "update wins";
     if (reason == Drop::partly_late)
         return "is so far behind that it may be missing from some of its windows or pairs; raise "
-               "grace= or history=";
+               "grace= or history=, and end a run with close_windows=False if another one follows";
     return "is too far behind, so it is left out; raise grace= or history=, or idle= if that is "
            "set, and end a run with close_windows=False if another one follows";
 }
@@ -151,6 +123,7 @@ void Stage::fail(const Frame& rows, const FunctionError& error, const columns::S
     failure.message = error.message;
     failure.exception = error.exception;
     failure.trace = error.trace;
+    failure.needs_letter = true;
     if (report(failure) && plan().dead_letters != none)
         write_dead_letter(record_of(rows, error.row, schema), failure);
 }
@@ -160,15 +133,21 @@ void Stage::drop(Drop reason, const Frame& rows, std::span<const std::uint32_t> 
     if (dropped.empty()) return;
     Failure first = failure_of(reason, rows, dropped.front());
     first.count = dropped.size();
-    if (!report(first) || reason == Drop::partly_late) return;
-    if (node_.late_topic == none && plan().dead_letters == none) return;
+    // An outdated row changes no table, but a table that is made of this one lacks its version.
+    const bool has_late_topic = node_.late_topic != none;
+    first.needs_letter = reason == Drop::outdated ? node_.is_eager : !has_late_topic;
+    if (!report(first)) return;
+    if (first.needs_letter ? plan().dead_letters == none : reason != Drop::late) return;
     for (const std::uint32_t row : dropped) {
         Record record = record_of(rows, row, input(side).schema);
-        if (node_.late_topic != none && size_of(record) <= context_.limit_of(node_.late_topic)) {
+        if (!has_late_topic) {
+            write_dead_letter(record, failure_of(reason, rows, row));
+        } else if (size_of(record) > context_.limit_of(node_.late_topic)) {
+            fail(rows, {{row, "", "it is late, and too large for the topic of late rows"}},
+                 input(side).schema);
+        } else {
             record.partition = context_.partition_for(node_.late_topic, record.key);
             context_.write(node_.late_topic, {&record, 1});
-        } else if (plan().dead_letters != none) {
-            write_dead_letter(record, failure_of(reason, rows, row));
         }
     }
 }
@@ -260,7 +239,8 @@ void InputStage::lost(std::int32_t partition, std::int64_t first, std::int64_t e
                                "so results lack them; keep them for longer with retention.ms",
                                end),
         .reason = Drop::lost,
-        .count = static_cast<std::uint64_t>(end - first)};
+        .count = static_cast<std::uint64_t>(end - first),
+        .needs_letter = true};
     if (report(failure) && plan().dead_letters != none)
         write_dead_letter({.timestamp = context_.now / 1000}, failure);
 }

@@ -11,7 +11,7 @@ from typing import Literal, Protocol
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal._core import Failure
-from pabal.errors import PabalError
+from pabal.streams.reports import StreamsError
 
 __all__ = ["FailedRecordError", "Failure"]
 
@@ -21,8 +21,8 @@ _log = logging.getLogger("pabal.streams")
 _SECONDS_BETWEEN_LINES = 10
 
 
-class FailedRecordError(PabalError):
-    """A record failed in a test or in `Streams.apply`, and the program has no place for it.
+class FailedRecordError(StreamsError):
+    """The results of a test, of `Streams.apply` or of a run with ``until="end"`` lack a row.
 
     Attributes
     ----------
@@ -40,6 +40,7 @@ class Policy(Protocol):
     dead_letters: str | None
     on_error: OnError | None
     on_drop: OnError | None
+    _letters_on_cluster: str | None
 
 
 class FailureHandler:
@@ -53,6 +54,9 @@ class FailureHandler:
         self._id = program.id
         self._on_error = None if only_logs else program.on_error
         self._on_drop = None if only_logs else program.on_drop
+        self._letters = program._letters_on_cluster
+        self._stops_without_letters = self._letters is None and not only_logs
+        self._first_letter: Failure | None = None
         self._lock = threading.Lock()
         self._quiet_until: dict[tuple[str, str], float] = {}  # By step and reason.
         self._unlogged: Counter[tuple[str, str]] = Counter()
@@ -66,8 +70,10 @@ class FailureHandler:
             return True
         has_failed = failure.reason == "failed"
         policy = self._on_error if has_failed else self._on_drop
-        if policy == "stop":
+        if policy == "stop" or (not policy and failure._needs_letter and self._stops_without_letters):
             return False
+        if failure._needs_letter and self._letters and policy != "skip":
+            self._first_letter = self._first_letter or failure
         self._log(failure)
         if not callable(policy):
             return True
@@ -77,6 +83,12 @@ class FailureHandler:
             name = "on_error" if has_failed else "on_drop"
             _log.exception("%s: %s raised, so the program stops", self._id, name)
             return False
+
+    def raise_for_letters(self) -> None:
+        """Raise if rows have become dead letters, unless the program says to skip them."""
+        if self._first_letter:
+            place = f"{self._id} has reached the end, but has written rows to {self._letters}"
+            raise _error(self._first_letter, f"{place}. The first: {self._first_letter}")
 
     def sum_up(self, *, is_final: bool = False) -> None:
         """Log the sums that are due, or all."""
@@ -110,22 +122,33 @@ class FailureHandler:
 class Failures(FailureHandler):
     """Keeps the failures of a run in memory, where a line in a log is easily overlooked."""
 
-    def __init__(self, program: Policy) -> None:
+    def __init__(self, program: Policy, *, keeps_late: bool = False) -> None:
         super().__init__(program)
-        self._is_expected = program.dead_letters is not None or program.on_error is not None
+        self._has_letters = program.dead_letters is not None
+        self._keeps_late = keeps_late
+        self._overlooked: Failure | None = None
         self.kept: list[Failure] = []
 
     def __call__(self, failure: Failure) -> bool:
-        if failure.reason != "failed":
-            return super().__call__(failure)
-        self.kept.append(failure)
-        return not self._is_expected or super().__call__(failure)
+        has_failed = failure.reason == "failed"
+        if has_failed or (self._keeps_late and failure._needs_letter):
+            self.kept.append(failure)
+            policy = self._on_error if has_failed else self._on_drop
+            if policy is None and not self._has_letters:
+                self._overlooked = self._overlooked or failure
+                return True
+        return super().__call__(failure)
 
     def raise_overlooked(self) -> None:
         """Raise the first new failure, unless the program says what to do with it."""
-        if self.kept and not self._is_expected:
-            failure, self.kept = self.kept[0], []
-            hint = "set dead_letters= or on_error= to go on without such records"
-            error = FailedRecordError(f"{failure}; {hint}\n{failure.trace}".rstrip())
-            error.failure = failure
-            raise error
+        failure, self._overlooked = self._overlooked, None
+        if failure:
+            name = "on_error" if failure.reason == "failed" else "on_drop"
+            hint = f"set dead_letters= or {name}= to go on without such records"
+            raise _error(failure, f"{failure}; {hint}")
+
+
+def _error(failure: Failure, message: str) -> FailedRecordError:
+    error = FailedRecordError(f"{message}\n{failure.trace}".rstrip())
+    error.failure = failure
+    return error

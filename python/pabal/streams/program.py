@@ -44,6 +44,7 @@ from pabal.streams.state_names import with_distinct_names
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
+from pabal.streams.time_checks import require_grace, with_zone_check
 from pabal.streams.used_columns import used_columns
 from pabal.streams.windows import optional_microseconds
 
@@ -78,12 +79,12 @@ class Streams:
     id : str
         The program's name, after which its consumer group, internal topics and state are named.
     dead_letters : str or bool, optional
-        The topic for records that a step cannot handle, with the reason in their headers; by
-        default ``ID-dead-letters``. With False, such a record stops the program.
+        The topic for records that fail or are late, with the reason in their headers; by default
+        ``ID-dead-letters``. With False, such a record stops the program.
     on_error : {"skip", "stop"} or callable, optional
         What to do with a record that a step cannot handle. By default the program logs it, writes
-        its dead letter and goes on. A callable gets the `Failure`, and stops the program by
-        returning False.
+        its dead letter and goes on, and a run with ``until="end"`` raises at its end. With "skip"
+        it does not raise. A callable gets the `Failure`, and stops the program by returning False.
     on_drop : {"skip", "stop"} or callable, optional
         Like `on_error`, for rows that are late, outdated or lost. One `Failure` may stand for
         several rows.
@@ -160,6 +161,7 @@ class Streams:
         time : str or expression, optional
             When the event happened: a datetime, or milliseconds since 1970. By default the
             record's timestamp. ``record.processing_time`` is the time at which it is read.
+            Outside UTC, a datetime needs a time zone.
         idle : timedelta or float, optional
             When a partition has been silent for this long, its time starts to advance at the speed
             of the clock, so that windows close without a further record. Rows that are delayed for
@@ -268,6 +270,11 @@ class Streams:
         With ``until="end"`` it reads what the topics hold, closes all windows and returns. If
         another run will follow, ``close_windows=False`` leaves open those that are not over yet.
 
+        Raises
+        ------
+        FailedRecordError
+            After a run with ``until="end"`` has committed its results, if it wrote dead letters.
+
         Examples
         --------
         >>> producer.send("amounts", b"30").result().offset
@@ -282,8 +289,10 @@ class Streams:
         if not flag(close_windows, "close_windows") and until is None:
             raise ValueError("close_windows=False is for until='end'; other runs never close them")
         servers = self._starting(bootstrap_servers, settings)
-        end = running.End(bool(until), close_windows)
-        running.run(self._defined, FailureHandler(self), servers, self._started_with, end)
+        end, failures = running.End(bool(until), close_windows), FailureHandler(self)
+        running.run(self._defined, failures, servers, self._started_with, end)
+        if until:
+            failures.raise_for_letters()
 
     def changes(
         self, bootstrap_servers: Servers | None = None, **settings: Unpack[StreamsSettings]
@@ -340,8 +349,8 @@ class Streams:
         Parameters
         ----------
         inputs, **more
-            For each source, a frame of polars, pandas or pyarrow, or a list of rows. Rows are read
-            in their order, so sort them by time: one whose window has closed gives a warning.
+            For each source, a frame of polars, pandas or pyarrow, or a list of rows. Steps with
+            state get them in the order of their times, so no row is late.
         key : mapping, optional
             For a source, the column that holds its records' keys. A table needs one.
         time : mapping, optional
@@ -405,6 +414,7 @@ class Streams:
         catalog: Catalog | None = None,
         dead_letters: str | None = None,
         outputs: OutputKeys | None = None,
+        checks_zones: bool = True,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -416,6 +426,7 @@ class Streams:
             listed = list(map(with_null_ratios, with_joined_keys(steps, catalog.sample)))
             listed = list(map(catalog.guarded, listed, used_columns(steps)))
             listed = with_existing_topics(listed, self.id, catalog.topics)
+            listed = list(map(with_zone_check, listed)) if checks_zones else listed
         if outputs is not None:
             listed = list(map(outputs.followed, listed))
         dead_letters = dead_letters or self.dead_letters or ""
@@ -427,8 +438,10 @@ class Streams:
         steps = with_distinct_names(in_format(self._steps, listing.format, clients), self.id)
         failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients, steps)
         outputs = OutputKeys(clients, listing)
-        plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs)
-        if listing.format >= FORMAT:  # Programs of earlier releases go on as they were.
+        is_current = listing.format >= FORMAT  # Programs of earlier releases go on as they were.
+        plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs, is_current)
+        require_grace(steps, plan, () if is_current else [store.name for store in listing.stores])
+        if is_current:
             check_comparisons(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Set
-from functools import cached_property
 
 from pabal import _core
 from pabal._base.guesses import nearest
@@ -25,6 +24,7 @@ from pabal.streams.live.record_checks import (
     check_positions,
     read_entries,
 )
+from pabal.streams.upstream import sources_by_node
 
 __all__ = ["UnsuitableTopicError"]
 
@@ -148,25 +148,32 @@ class Preparation:
 
     def _sink_config(self, name: str) -> Mapping[str, object]:
         """A topic that has only the updates of tables keeps the newest of each key for good."""
-        index = [topic.name for topic in self._plan.topics].index(name)
-        writers = [node for node in self._plan.nodes if node.topic == index]
-        if writers and all(node.shape.is_table for node in writers):
+        index, nodes = [topic.name for topic in self._plan.topics].index(name), self._plan.nodes
+        writers = [at for at, node in enumerate(nodes) if index in (node.topic, *node.topics)]
+        if writers and all(nodes[at].shape.is_table for at in writers):
             return _CONFIGS["changelog"]
-        return self._retention
-
-    @cached_property
-    def _retention(self) -> Mapping[str, object]:
-        """Results bear the event times of their sources, so they need as long a retention."""
-        retentions = []
-        for topic in self._plan.topics:
-            if topic.kind == "source":
-                with contextlib.suppress(TopicAuthorizationFailedError):
-                    entry = self._clients.admin.describe_configs("topic", topic.name)[
-                        "retention.ms"
-                    ]
-                    retentions += [int(entry.value or 0)] if entry.source == "topic" else []
+        # Results bear the event times of their sources, so they need as long a retention.
+        feeding = sources_by_node(self._plan, only_awaited=True)
+        retentions = [
+            -1 if node.has_own_times else self._retention_ms(source)
+            for node, sources in zip(nodes, feeding, strict=True)
+            if node.kind == "source"
+            for source in sources
+            if not writers or any(source in feeding[at] for at in writers)
+        ]
         longest = -1 if -1 in retentions else max(retentions, default=0)
         return {"retention.ms": longest} if longest == -1 or longest > _WEEK_MS else {}
+
+    def _retention_ms(self, source: str) -> int:
+        """Return how old its records may be: -1 for any age, and 0 for the brokers' default."""
+        try:
+            config = self._clients.admin.describe_configs("topic", source)
+        except TopicAuthorizationFailedError:
+            return 0
+        if "delete" not in str(config["cleanup.policy"].value):
+            return -1
+        entry = config["retention.ms"]
+        return int(entry.value or 0) if entry.source == "topic" else 0
 
 
 def _missing_source(program_id: str, name: str, existing: set[str]) -> UnsuitableTopicError:

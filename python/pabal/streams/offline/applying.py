@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import warnings
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from importlib.util import find_spec
 from typing import Any
 
 from pabal import _core
 from pabal._base.libraries import library
-from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal.rows.column_types import Columns, Field, Format, Type
 from pabal.rows.frames import arrow_table
@@ -38,7 +35,7 @@ def apply(
 ) -> dict[str, Any]:
     """Carry out `Streams.apply`."""
     steps, now = program._steps.ordered(), int(since_1970() * 1000)
-    failures = Failures(program)
+    failures = Failures(program, keeps_late=True)
     program._plan(steps, failures)  # Its errors come before those of the inputs.
     sources = in_memory.sources_of(steps)
     for argument, columns in (("key", key), ("time", at)):
@@ -56,14 +53,14 @@ def apply(
         if is_table and topic not in key:
             raise TypeError(f'the table {topic} needs keys: add key={{"{topic}": "COLUMN"}}')
         rows, time = program._source_types[topic], 0 if is_table else now
+        data = in_memory.with_zones(data, sources[topic], at.get(topic))
         records[topic] = in_memory.records_of(data, rows, key.get(topic), at.get(topic), time)
     plan = program._plan(steps, failures, in_memory.InputCatalog(records))
     check_frames(steps, lambda topic: _types_of(inputs.get(topic)))
-    driver = _core.Driver(plan, 1, {}, now, None, False)
+    has_times = bool(at) or any(node.has_own_times for node in plan.nodes)
+    driver = _core.Driver(plan, 1, {}, now, None, False, sorts_by_time=has_times)
     for topic, listed in records.items():
         driver.append(topic, listed)
-    driver.settle()
-    _warn_of_late_rows(driver)
     driver.finish()
     failures.raise_overlooked()
 
@@ -101,25 +98,6 @@ def _types_of(data: Any) -> Columns:
         with contextlib.suppress(TypeError):
             types[field.name] = column_type(pa.nulls(0, field.type))
     return types
-
-
-def _warn_of_late_rows(driver: _core.Driver) -> None:
-    nodes = driver.layout().plan.nodes
-    late: Counter[int] = Counter()
-    for task in driver.report()["tasks"]:
-        late.update({step["node"]: _late_count(step["dropped"]) for step in task["steps"]})
-    for index, count in late.items():
-        if count and nodes[index].late_topic is None:
-            warnings.warn(
-                f"{nodes[index].label} left out {counted(count, 'late row', commas=True)}; "
-                "sort the input by time, or raise grace=",
-                RuntimeWarning,
-                stacklevel=4,
-            )
-
-
-def _late_count(dropped: Mapping[str, int]) -> int:
-    return dropped["late"] + dropped["outdated"]
 
 
 def _converted(frame: _core.Frame, format: Format, kind: str | None) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from typing import Any, NamedTuple
@@ -14,9 +15,11 @@ from pabal.rows.column_types import Field, Format, Schema, Type
 from pabal.rows.row_types import RowType, column_type, untyped
 from pabal.streams.destinations import topics_of
 from pabal.streams.key_samples import Sample
+from pabal.streams.lineage import columns_in
 from pabal.streams.queries import Page, TableLayout, TableView, find_table, tables_of
 from pabal.streams.sources import following_its_table
 from pabal.streams.steps import Step
+from pabal.streams.time_checks import is_outside_utc, with_zone_check
 
 Moment = datetime | str | int
 # A key, value, headers, timestamp and partition, as `_core.Driver.append` takes them.
@@ -109,6 +112,23 @@ def table_of(driver: _core.Driver, name: str, before: Callable[[], None]) -> Tab
         return driver.page(find().store, partition, key, limit)  # The plan may have been replaced.
 
     return TableView(find(), read)
+
+
+def with_zones(data: Any, source: Step, at: str | None = None) -> Any:
+    """Return a frame or a list of the rows, unless their times are ambiguous."""
+    data = data if library_of(data) else _listed(data)
+    is_checked = with_zone_check(source) is not source
+    names = [*columns_in(source.options["time"])] if is_checked else []
+    for name in [*names, at] if at and is_outside_utc() else names:
+        times = []
+        with suppress(ValueError):  # Rows may be bytes or None.
+            times = _column(data, name)
+        if any(isinstance(time, datetime) and not time.tzinfo for time in times):
+            raise ValueError(
+                f"the column {name} has a time without a time zone; give it one, or read the "
+                f"source with time=col({name!r}).dt.replace_time_zone('UTC')"
+            )
+    return data
 
 
 def records_of(

@@ -65,6 +65,7 @@ class TestDriver:
     The fixture ``pabal_streams`` is this class. If a record fails and the program has neither
     ``dead_letters`` nor ``on_error``, the call that processed it raises a `FailedRecordError`.
     After a repartition, that is the call that follows `send`, or in pytest the end of the test.
+    Late rows go to the dead letters, as on a cluster.
     The functions of ``process`` and ``fold`` get their state as if each record were a batch.
 
     Parameters
@@ -170,7 +171,8 @@ class TestDriver:
             self._driver.now() if at is None else in_memory.milliseconds(at, "at"),
             in_memory.BY_KEY if partition is None else whole(partition, "partition", 0, INT32),
         )
-        data = in_memory.encoded(values, self._version.source_type(topic))
+        kind = self._version.source_type(topic)
+        data = in_memory.encoded(in_memory.with_zones(values, self._version.sources[topic]), kind)
         self._append(topic, [(in_memory.key_bytes(key), value, *rest) for value in data])
 
     def send_many(
@@ -189,6 +191,7 @@ class TestDriver:
         """
         topic = text(topic, "topic")
         kind = self._version.source_type(topic)
+        rows = in_memory.with_zones(rows, self._version.sources[topic], time)
         records = in_memory.records_of(rows, kind, key, time, self._driver.now())
         if flag(process, "process"):
             self._append(topic, records)
@@ -359,17 +362,19 @@ class _Version:
             raise TypeError(f"a test needs a pabal.Streams, not {type(program).__name__}")
         steps = program._steps.ordered()
         self.failures = Failures(program)
-        self._plan = partial(program._plan, steps, self.failures)
+        letters = program._letters_on_cluster
+        self._plan = partial(program._plan, steps, self.failures, dead_letters=letters)
         self.plan = self.plan_for(records)
         self.outputs = in_memory.outputs_of(steps)
-        if program.dead_letters is not None:
-            self.outputs[program.dead_letters] = in_memory.RAW
-        self._sources = {name: program._source_types[name] for name in in_memory.sources_of(steps)}
+        if letters is not None:
+            self.outputs[letters] = in_memory.RAW
+        self.sources = in_memory.sources_of(steps)
+        self._types = {name: program._source_types[name] for name in self.sources}
 
     def plan_for(self, records: Mapping[str, list[in_memory.NewRecord]]) -> _core.Plan:
         return self._plan(in_memory.InputCatalog(records))
 
     def source_type(self, topic: str) -> RowType:
-        if topic not in self._sources:
-            raise ValueError(in_memory.unknown("source", topic, self._sources))
-        return self._sources[topic]
+        if topic not in self._types:
+            raise ValueError(in_memory.unknown("source", topic, self._types))
+        return self._types[topic]
