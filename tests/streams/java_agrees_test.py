@@ -109,7 +109,7 @@ def test_the_eight_programs_give_the_same_results(tmp_path: Path) -> None:
             watchdog.watch_process(java.pid)
             try:
                 with pytest.raises(pabal.streams.FailedRecordError, match="ZeroDivisionError"):
-        shop.run(cluster, until="end")
+                    shop.run(cluster, until="end")
                 assert any(java_has_ended() for _ in attempts(monotonic() + PATIENCE, longest=0.5))
             finally:
                 java.kill()

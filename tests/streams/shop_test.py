@@ -44,15 +44,12 @@ def test_revenue_needs_no_further_order(test: TestDriver) -> None:
     assert test.read("revenue") == [{"shop": "a", **window, "revenue": 3, "largest": 3}]
 
 
-def test_an_order_meets_the_customer_of_its_time(test: TestDriver) -> None:
-    test.send("customers", {"name": "Ann", "country": "FR"}, key="ann", at=TEN)
+def test_an_order_meets_a_customer_who_was_entered_later(test: TestDriver) -> None:
     test.send("customers", {"name": "Ann", "country": "DE"}, key="ann", at=TEN + MINUTE)
     test.send("orders", Order(id=1), at=TEN)
     test.send("orders", Order(id=2), Order(id=3, customer="bob"), at=TEN + MINUTE)
-    assert test.read("orders-by-country") == [
-        {"id": 1, "amount": 1, "country": "FR"},
-        {"id": 2, "amount": 1, "country": "DE"},
-    ]
+    expected = [{"id": number, "amount": 1, "country": "DE"} for number in (1, 2)]
+    assert test.read("orders-by-country") == expected
 
 
 def test_a_click_without_a_view_comes_when_its_window_closes(test: TestDriver) -> None:

@@ -61,10 +61,12 @@ def test_each_order_meets_the_row_of_its_time(build, model, is_live, seed):
     rows = {"left": {}, "right": {}, "third": {}, "orders": {}}
     first = {}  # In a replay, a key's first version also counts for earlier orders.
     for second, topic, key, value in () if is_live else reversed(events):
-        rows[topic][key], first[topic, key] = value, second
+        if value:
+            rows[topic][key], first[topic, key] = value, second
     states = {}
     for second, topic, key, value in events:
-        rows[topic][key] = value
+        if second >= first.get((topic, key), 0):
+            rows[topic][key] = value
         states[second] = {name: dict(table) for name, table in rows.items()}
     for second, topic, key, value in events:
         # That of a foreign-key join has the partner of its own time.

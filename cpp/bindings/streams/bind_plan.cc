@@ -162,12 +162,12 @@ void bind_parts_of_plan(py::module_& module) {
         .def_readonly("part", &Plan::Node::part)
         .def_property_readonly("topic", index_or_none(&Plan::Node::topic))
         .def_readonly("topics", &Plan::Node::topics)
-        .def_property_readonly("has_own_times",
-                               [](const Plan::Node& n) {
-                                   const auto* source = std::get_if<streams::Source>(&n.step.action);
-                                   return source && source->time &&
-                                          text(*source->time) != "record.processing_time";
-                               })
+        .def_property_readonly(
+            "has_own_times",
+            [](const Plan::Node& n) {
+                const auto* source = std::get_if<streams::Source>(&n.step.action);
+                return source && source->time && text(*source->time) != "record.processing_time";
+            })
         .def_readonly("keeps_versions", &Plan::Node::keeps_versions)
         .def_property_readonly("late_topic", index_or_none(&Plan::Node::late_topic))
         .def_property_readonly("store", index_or_none(&Plan::Node::store));

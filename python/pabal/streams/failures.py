@@ -70,7 +70,8 @@ class FailureHandler:
             return True
         has_failed = failure.reason == "failed"
         policy = self._on_error if has_failed else self._on_drop
-        if policy == "stop" or (not policy and failure._needs_letter and self._stops_without_letters):
+        has_no_place = failure._needs_letter and self._stops_without_letters
+        if policy == "stop" or (has_no_place and not policy):
             return False
         if failure._needs_letter and self._letters and policy != "skip":
             self._first_letter = self._first_letter or failure

@@ -37,7 +37,12 @@ class Join:
         text(self.suffix, "suffix")
 
     def of_streams(
-        self, left_on: Exprs, right_on: Exprs, within: Within, grace: Duration | None, late: str | None
+        self,
+        left_on: Exprs,
+        right_on: Exprs,
+        within: Within,
+        grace: Duration | None,
+        late: str | None,
     ) -> Node:
         """Add the join of two streams."""
         bounds = within if isinstance(within, tuple) else (within, within)
