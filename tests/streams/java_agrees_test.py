@@ -8,6 +8,7 @@ The two differ by design in these points, which the input or the Java program ma
 - Its windows send updates, and deletions when sessions merge; pabal's send one final result. Only
   the last update of each window is compared.
 - Its time stands still without records, so a last click and view end its left join.
+- A key's first version does not count for its earlier rows, so the tables begin with all keys.
 - It has no `unique`; a processor does that.
 """
 
@@ -53,6 +54,10 @@ def inputs() -> Iterator[tuple[str, str, Any, datetime]]:
         text = at.strftime("%Y-%m-%dT%H:%M:%SZ")
         return {"at": text, "visitor": pick("uvw"), "page": pick(), "ad": ad, "items": 1}
 
+    for number, key in enumerate("abcdef"):
+        at = START - timedelta(minutes=9 - number)
+        yield "customers", key, {"name": key, "country": "DE"}, at
+        yield "movements", key, {"item": key, "quantity": 0}, at + timedelta(seconds=1)
     for number in range(700):
         at, key, topic = START + number * timedelta(seconds=30), pick(), draw.choice(SOURCES)
         amount = draw.choice([0, 1, 7, 50, 999, 1000])
