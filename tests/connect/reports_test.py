@@ -131,8 +131,8 @@ def test_rows_of_streams_neither_repeat_nor_replace_each_other(worker, database,
     program = cluster.streams("streams")
     people = program.stream("db.people").filter(col("person") == 1)
     people.select(part=col("city").str.split("o")).explode("part").to("parts")
-    clicks = program.stream("clicks", str).group_by("value")
-    windows = clicks.window(tumbling(60), grace=0, emit="updates")
+    pages = program.stream("clicks", str).group_by("value")
+    windows = pages.window(tumbling(60), grace=0, emit="updates")
     windows.agg(n=col("value").len()).to("minutes")
     with program.start() as running, cluster.producer() as producer:
         worker.create("out", SqliteSink(tmp_path / "shop.db"), topics=["parts", "minutes"])
