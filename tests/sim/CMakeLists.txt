@@ -67,7 +67,7 @@ endforeach()
 # Each sabotage of the broker must be detected. The search starts at a seed that is known to detect
 # it, or at the first seed. These are the longest tests, so they start first.
 pabal_sim(sabotages "" --sabotages --seeds 60)
-pabal_sim(sabotages_search exhaustive --sabotages --seed 1 --seeds 200)
+pabal_sim(sabotages_search exhaustive --sabotages --seed 1 --seeds 300)
 set_tests_properties(sim_sabotages sim_sabotages_search PROPERTIES TIMEOUT 1800 COST 1000)
 
 # Further seeds for equal traces, and those that `make check-seeds` replaces.
