@@ -14,74 +14,6 @@ ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/reference/kafka-users.md"
 SCHEMA = ROOT / "cpp" / "schema"
 
-# Each feature, and the requests that clients send for it.
-FEATURES = {
-    "Producers with acks 0, 1 and all; idempotent producers": "Produce InitProducerId",
-    "Fetch sessions and long polls; offsets by time": "Fetch ListOffsets OffsetForLeaderEpoch",
-    "Consumer groups, classic protocol": "FindCoordinator JoinGroup SyncGroup Heartbeat LeaveGroup "
-    "OffsetCommit OffsetFetch ListGroups DescribeGroups DeleteGroups OffsetDelete",
-    "Consumer groups, new protocol (KIP-848)": "ConsumerGroupHeartbeat ConsumerGroupDescribe",
-    "Transactions": "AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit WriteTxnMarkers "
-    "DescribeTransactions ListTransactions DescribeProducers",
-    "Topics and partitions": "CreateTopics DeleteTopics CreatePartitions Metadata "
-    "DescribeTopicPartitions DeleteRecords",
-    "Static and dynamic settings": "DescribeConfigs AlterConfigs IncrementalAlterConfigs "
-    "ListConfigResources",
-    "Reassigning partitions and electing leaders": "ElectLeaders "
-    "AlterPartitionReassignments ListPartitionReassignments UnregisterBroker UpdateFeatures",
-    "Changing the voters of the metadata quorum (KIP-853)": "AddRaftVoter RemoveRaftVoter",
-    "Unregistering controllers": "UnregisterController",
-    "SASL": "SaslHandshake SaslAuthenticate",
-    "SCRAM users": "DescribeUserScramCredentials AlterUserScramCredentials",
-    "Access control lists": "DescribeAcls CreateAcls DeleteAcls",
-    "Delegation tokens": "CreateDelegationToken RenewDelegationToken ExpireDelegationToken "
-    "DescribeDelegationToken",
-    "Client quotas": "DescribeClientQuotas AlterClientQuotas",
-    "Share groups (KIP-932)": "ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge "
-    "DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets",
-    "Streams groups (KIP-1071)": "StreamsGroupHeartbeat StreamsGroupDescribe "
-    "StreamsGroupTopologyDescriptionUpdate",
-    "Moving replicas between log directories": "AlterReplicaLogDirs",
-    "[Client telemetry](metrics.md#kafka-clients) (KIP-714)": (
-        "GetTelemetrySubscriptions PushTelemetry"
-    ),
-}
-
-
-def api_keys() -> dict[str, int]:
-    """The key of each API."""
-    found = {}
-    for path in sorted((SCHEMA / "messages").glob("[0-9]*_*.api")):
-        head = re.search(r"^api (\d+) (\w+)", path.read_text(encoding="utf-8"), re.MULTILINE)
-        if head:
-            found[head[2]] = int(head[1])
-    return found
-
-
-def served() -> set[str]:
-    """The APIs that a broker serves its clients."""
-    found = set()
-    for path in sorted((SCHEMA / "messages").glob("[0-9]*_*.api")):
-        text = path.read_text(encoding="utf-8")
-        head = re.search(r"^api \d+ (\w+) .*\bto (?:broker|both)\b", text, re.MULTILINE)
-        if head:
-            found.add(head[1])
-    return found
-
-
-def state_of(feature: str, apis: set[str]) -> str:
-    """Whether a feature is supported: yes, in part or not yet."""
-    names = FEATURES[feature].split()
-    missing = [name for name in names if name not in apis]
-    if not missing:
-        return "yes"
-    return "not yet" if len(missing) == len(names) else f"without {', '.join(missing)}"
-
-
-def feature_table() -> str:
-    rows = [f"| {feature} | {state_of(feature, served())} |" for feature in FEATURES]
-    return "\n".join(["| feature | supported |", "| --- | --- |", *rows])
-
 
 def defaults_table() -> str:
     rows = [
@@ -116,7 +48,6 @@ def sentence(text: str) -> str:
 
 
 TABLES = {
-    "features": feature_table,
     "defaults": defaults_table,
     "refused": refused_table,
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.util
+import re
 import warnings
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,33 @@ from support.wire import Wire
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/reference/kafka-users.md").read_text(encoding="utf-8")
+
+# Each feature that the page names, and the requests that clients send for it.
+FEATURES = {
+    "speaks the protocol": "Produce Fetch ListOffsets OffsetForLeaderEpoch Metadata CreateTopics "
+    "DeleteTopics CreatePartitions DescribeTopicPartitions DeleteRecords ElectLeaders "
+    "UnregisterBroker UnregisterController UpdateFeatures",
+    "idempotent producers": "InitProducerId",
+    "transactions": "AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit WriteTxnMarkers "
+    "DescribeTransactions ListTransactions DescribeProducers",
+    "both protocols of consumer groups": "FindCoordinator JoinGroup SyncGroup Heartbeat LeaveGroup "
+    "OffsetCommit OffsetFetch ListGroups DescribeGroups DeleteGroups OffsetDelete "
+    "ConsumerGroupHeartbeat ConsumerGroupDescribe",
+    "share groups": "ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge "
+    "DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets",
+    "streams groups": "StreamsGroupHeartbeat StreamsGroupDescribe "
+    "StreamsGroupTopologyDescriptionUpdate",
+    "dynamic settings": "DescribeConfigs AlterConfigs IncrementalAlterConfigs ListConfigResources",
+    "reassignments between brokers and disks": "AlterPartitionReassignments "
+    "ListPartitionReassignments AlterReplicaLogDirs",
+    "dynamic quorums": "AddRaftVoter RemoveRaftVoter",
+    "SASL": "SaslHandshake SaslAuthenticate DescribeUserScramCredentials AlterUserScramCredentials",
+    "ACLs": "DescribeAcls CreateAcls DeleteAcls",
+    "delegation tokens": "CreateDelegationToken RenewDelegationToken ExpireDelegationToken "
+    "DescribeDelegationToken",
+    "quotas": "DescribeClientQuotas AlterClientQuotas",
+    "client telemetry": "GetTelemetrySubscriptions PushTelemetry",
+}
 
 
 def _tables() -> Any:
@@ -41,23 +69,12 @@ def test_features_on_the_page_are_advertised(pabal_cluster: pabal.Cluster) -> No
         software = {"client_software_name": "docs", "client_software_version": "1"}
         answer = wire.ask("api_versions", 3, **software)
     keys = {row["api_key"] for row in answer["api_keys"]}
-    numbers = tables.api_keys()
-    advertised = {name for name, key in numbers.items() if key in keys}
-    rows = dict(tables.table(PAGE, "features"))
-    assert list(rows) == list(tables.FEATURES)
-    for feature, names in tables.FEATURES.items():
-        assert set(names.split()) <= set(numbers), f"{feature} names an unknown API"
-    better = []
-    for feature, said in rows.items():
-        true = tables.state_of(feature, advertised)
-        if said != true:
-            missing = set(said.removeprefix("without ").replace(",", "").split())
-            still = set(true.removeprefix("without ").replace(",", "").split())
-            assert said != "yes", f"{feature}: {true}"
-            assert said == "not yet" or (true != "not yet" and still <= missing), feature
-            better.append(feature)
-    if better:
-        outdated(f"these features are supported: {', '.join(better)}")
+    messages = (ROOT / "cpp/schema/messages").glob("[0-9]*_*.api")
+    heads = (re.search(r"^api (\d+) (\w+)", one.read_text("utf-8"), re.M) for one in messages)
+    advertised = {head[2] for head in heads if head and int(head[1]) in keys}
+    for feature, names in FEATURES.items():
+        assert feature in " ".join(PAGE.split())
+        assert set(names.split()) <= advertised, feature
 
 
 def test_defaults_on_the_page_are_in_effect(pabal_cluster: pabal.Cluster) -> None:
