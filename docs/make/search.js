@@ -1,5 +1,10 @@
 // The site's search. It replaces Zensical's worker, answers the same messages, and ranks the
 // sections with lunr, which website.py puts in front of this file.
+//
+// Zensical shows a section only if it has every word of the query, and has no stemmer, so one word
+// that the answer lacks hides it. lunr ranks every section that has any of the words (BM25). The
+// worker's messages are not a public interface, so Zensical's version is pinned, and a test types
+// into the search box. A query without an answer shows weak results instead of none.
 
 /**
  * @typedef {{location: string, title: string, text: string, path: string[]}} Section

@@ -1,7 +1,13 @@
 """Closes the cluster or console of a notebook's cell when another run of the cell replaces it.
 
 The garbage collector cannot do that: IPython keeps what it has displayed, and a console has threads
-that refer to it.
+that refer to it. Returning the earlier cluster again would be wrong if the arguments have changed,
+and always closing it would delete the data of a user who collects clusters in a list. So it is
+closed after the cell, with a message, if a variable once referred to it and none does now.
+
+A variable that holds a topic keeps its cluster open, because the topic stands for the data. A
+client does not. A cluster whose port or folder is needed is closed first, or the start would fail.
+Nothing is closed outside IPython.
 """
 
 from __future__ import annotations
