@@ -168,7 +168,8 @@ def test_like_kafka(run: Run) -> None:
 
 
 def test_the_script_of_the_manual(run: Run) -> None:
-    (script,) = re.findall(r"(?s)```sh\n(pabal cluster up.*?)```", read_page("guides/moving-tests"))
+    page = read_page("guides/other-languages")
+    (script,) = re.findall(r"(?s)```sh\n(pabal cluster up.*?)```", page)
     command = f'pabal() {{ {shlex.quote(sys.executable)} -m pabal "$@"; }}\n'
     command += "export PABAL_BOOTSTRAP_SERVER=:\n"  # Never the default address.
     subprocess.run(["sh", "-ec", command + script], check=True)

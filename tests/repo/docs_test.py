@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import doctest
 import importlib
 import os
@@ -92,7 +93,32 @@ def test_examples_of_tests_pass(example: str, tmp_path: Path) -> None:
     subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
 
 
-@pytest.mark.parametrize("target", re.findall(r"^make (\w+)", README, re.MULTILINE))
+INLINE = re.findall(r"`([^`]+)`", re.sub(r"```.*?```", "", README, flags=re.DOTALL))
+
+
+@pytest.mark.parametrize("snippet", [each for each in INLINE if re.match(r"\w+[.(]", each)])
+def test_inline_snippets_run(snippet: str) -> None:
+    with pabal.Cluster() as cluster, contextlib.ExitStack() as opened:
+        topic = cluster.create_topic("events")
+        topic.write(["tea"])
+        names = {"pabal": pabal, "cluster": cluster, "pabal_cluster": cluster, "pabal_topic": topic}
+        exec(next(each for each in EXAMPLES if "explore" in each), names)
+        # The cluster that a snippet starts ends with the test, even within a chain of calls.
+        snippet = snippet.replace("kafka:9092", cluster.bootstrap_servers)
+        snippet = re.sub(r"pabal\.Cluster[.\w]*\(.*?\)", r"enter(\g<0>)", snippet)
+        result = eval(snippet, names | {"enter": opened.enter_context})
+        if hasattr(result, "close"):
+            result.close()
+
+
+@pytest.mark.parametrize("command", [each for each in INLINE if each.startswith("pabal ")])
+def test_inline_commands_exist(command: str) -> None:
+    words = command.split()
+    usage = subprocess.check_output([sys.executable, "-m", *words, "--help"], text=True)
+    assert all(word in usage for word in words)
+
+
+@pytest.mark.parametrize("target", re.findall(r"(?:^|`)make (\w+)", README, re.MULTILINE))
 def test_readme_targets_exist(target: str) -> None:
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
     assert re.search(rf"^{target}:", makefile, re.MULTILINE)

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from pabal.command.background import BackgroundCluster, clusters
-from support.manual import read_page
+from support.manual import read_page, run_page
 
 PAGE = read_page("guides/tutorial")
-BLOCKS = re.findall(r"```(python|console)\n(.*?)```", PAGE, re.DOTALL)
-NAMES = re.findall(r"`(\w+\.py)`", PAGE)
+SCRIPT = r"`(\w+\.py)`:\n\n```python\n(.*?)```"
+CONSOLE = r"```console\n(.*?)```"
 
 
 @pytest.fixture
@@ -26,37 +26,32 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_every_step_does_what_the_page_says(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    names = list(NAMES)
-    assert names == ["send.py", "read.py"]
+def test_the_python_session_prints_what_the_page_shows(tmp_path: Path) -> None:
+    run_page(re.sub(rf"{SCRIPT}|{CONSOLE}", "", PAGE, flags=re.DOTALL), tmp_path)
+
+
+def test_the_commands_do_what_the_page_says(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     port = ""
     try:
-        for kind, text in BLOCKS:
-            if kind == "console":
-                for step in text.split("$ ")[1:]:
-                    line, _, expected = step.partition("\n")
-                    if line == "pabal cluster up":
-                        line += " --port 0"  # The default port may be in use.
-                    done = run(line)
-                    if not port:
-                        port = done.strip().rpartition(":")[2]
-                        monkeypatch.setenv("PABAL_BOOTSTRAP_SERVER", f"127.0.0.1:{port}")
-                    assert done.replace(f":{port}", ":9092") == expected, line
-            elif names:
-                script = text.replace("127.0.0.1:9092", f"127.0.0.1:{port}")
-                (place / names.pop(0)).write_text(script, encoding="utf-8")
-                if not names:
-                    assert port
+        for step in "".join(re.findall(CONSOLE, PAGE, re.DOTALL)).split("$ ")[1:]:
+            line, _, expected = step.partition("\n")
+            if line == "pabal cluster up":
+                done = run(f"{line} --port 0")  # The default port may be in use.
+                port = done.strip().rpartition(":")[2]
+                monkeypatch.setenv("PABAL_BOOTSTRAP_SERVER", f"127.0.0.1:{port}")
+                for name, script in re.findall(SCRIPT, PAGE, re.DOTALL):
+                    (place / name).write_text(script.replace(":9092", f":{port}"), encoding="utf-8")
             else:
-                run(f"{sys.executable} -W error -", text)
+                assert port, "the command would reach whatever has the default port"
+                done = run(line)
+            assert done.replace(f":{port}", ":9092") == expected, line
     finally:
         for name in clusters():
             BackgroundCluster.load(name).stop(30)
+    assert port
 
 
-def run(line: str, given: str = "") -> str:
-    done = subprocess.run(
-        line.split(), input=given, capture_output=True, text=True, check=False, timeout=120
-    )
-    assert done.returncode == 0, f"{line}\n{given}\n{done.stdout}{done.stderr}"
+def run(line: str) -> str:
+    done = subprocess.run(line.split(), capture_output=True, text=True, check=False, timeout=120)
+    assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
     return done.stdout

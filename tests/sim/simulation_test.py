@@ -204,7 +204,7 @@ def test_results_as_text_and_tables() -> None:
 
 
 def test_examples_about_simulations_run(tmp_path: Path) -> None:
-    text = read_page("guides/simulation")
+    text = read_page("internals/simulator")
     examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert len(examples) >= 2
     for example in examples:
