@@ -39,7 +39,7 @@ RUN set -eu; \
         printf '#!/bin/bash\nexec pabal %s "$@"\n' "$2" >"$1"; \
         chmod 755 "$1"; \
     }; \
-    tools=$(/opt/pabal/bin/python -c 'from pabal.command.kafka.tool import TOOLS; print(*TOOLS)'); \
+    tools=$(/opt/pabal/bin/python -c 'from pabal._cli.kafka.tool import TOOLS; print(*TOOLS)'); \
     for tool in $tools; do \
         script "/usr/bin/$tool" "$tool"; \
         script "/opt/kafka/bin/$tool.sh" "$tool"; \

@@ -24,7 +24,7 @@ QUIET_PARTITIONS = 200
 STORE_SECONDS = 0.02
 # The peak that wait4 reports would include the memory of this process before the exec.
 COMMAND = """import sys
-from pabal.command.cli import main
+from pabal._cli.cli import main
 status = main()
 print(next(line.split()[1] for line in open("/proc/self/status") if line.startswith("VmHWM")))
 sys.exit(status)"""

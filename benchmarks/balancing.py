@@ -9,9 +9,9 @@ import time
 from random import Random
 
 from benchmarks.report import Report
-from pabal.balancing.planner import plan_replicas
-from pabal.balancing.state import BrokerState, ClusterState, PartitionPlace
-from pabal.descriptions import TopicPartition
+from pabal._protocol.descriptions import TopicPartition
+from pabal.admin._balancing.planner import plan_replicas
+from pabal.admin._balancing.state import BrokerState, ClusterState, PartitionPlace
 
 PARTITIONS = 10_000
 # The brokers before and after, the racks that they take in turn, and the topics.

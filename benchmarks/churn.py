@@ -17,9 +17,9 @@ from typing import Any
 from benchmarks.clusters import PATIENCE
 from benchmarks.wire import Connection, text
 from pabal import errors
-from pabal._base import record_codec
-from pabal._requests.results import Message, failed_parts
-from pabal.record_layouts import APIS
+from pabal._client.requests.results import Message, failed_parts
+from pabal._protocol import record_codec
+from pabal._protocol.record_layouts import APIS
 from support.batches import record_batch
 
 # Whatever a cycle leaves behind expires within about a minute.

@@ -17,8 +17,8 @@ from benchmarks.report import spread, table
 from benchmarks.servers import cpu_seconds
 from benchmarks.targets import pinned_pabal
 from benchmarks.wire import Connection, frame
-from pabal._base import record_codec
-from pabal.record_layouts import APIS
+from pabal._protocol import record_codec
+from pabal._protocol.record_layouts import APIS
 
 TURN = 200  # Requests.
 KINDS = ("classic heartbeat", "KIP-848 heartbeat of a static member", "offset commit")

@@ -24,7 +24,7 @@ from benchmarks.report import Report
 from benchmarks.request_cost import WORKLOADS
 from benchmarks.targets import Brokers, pinned_pabal
 from benchmarks.workload import Workload
-from pabal.cluster.cluster import parts_of
+from pabal.cluster._cluster import parts_of
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
 PLANTED = Path(__file__).parents[1] / "tests" / "faults" / "planted"

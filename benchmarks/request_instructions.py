@@ -20,8 +20,8 @@ from benchmarks.request_counts import SINGLE
 from benchmarks.targets import Brokers
 from benchmarks.wire import Connection, frame
 from benchmarks.workload import Workload
-from pabal._base import record_codec
-from pabal.record_layouts import APIS
+from pabal._protocol import record_codec
+from pabal._protocol.record_layouts import APIS
 from support.server_processes import launcher_of
 
 PROFILES = raw.BUILD.with_name("callgrind")

@@ -28,9 +28,9 @@ from benchmarks.report import Report, progress
 from benchmarks.secure_wire import MECHANISM, PASSWORD, SecureConnection, connect
 from benchmarks.servers import Make, Server, compiler_seconds, cpu_seconds, makers, resident_bytes
 from benchmarks.wire import METADATA, PRODUCE, Connection, frame, produce_body, record_batch, text
-from pabal._requests.sending import Api, send
-from pabal.admin import client_of
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
+from pabal._client.requests.sending import Api, send
+from pabal.admin._admin import client_of
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 from support.kafka import free_ports
 
 SUITE = "TLS_AES_256_GCM_SHA384"

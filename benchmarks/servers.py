@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from support.kafka import FULL_SPEED, KafkaBroker, KafkaMissing, KafkaReference, with_listeners
 
 

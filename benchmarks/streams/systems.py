@@ -14,7 +14,7 @@ from typing_extensions import Self
 
 from benchmarks.servers import compiler_seconds, cpu_seconds
 from ecosystem.programs import kafka_streams_command
-from pabal._base import watchdog
+from pabal._host import watchdog
 from support.kafka import FULL_SPEED, KafkaMissing
 
 PABAL, KAFKA, QUIX, BYTEWAX = "pabal", "Kafka Streams", "Quix Streams", "Bytewax"

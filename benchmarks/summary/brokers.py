@@ -21,7 +21,7 @@ from benchmarks.quiet.traffic import Processes, Shape, Topics, Traffic
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import Brokers
 from benchmarks.workload import Workload, event_text
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 from support.kafka import FULL_SPEED, KafkaReference, free_ports
 
 KAFKA = "Kafka"

@@ -1,6 +1,6 @@
 // The records with which each commit describes itself in the program's topic: the positions of its
 // inputs, and where its results end. A link copies them as it copies the results, whereas it copies
-// the group's offsets only now and then. python/pabal/links/commit_log.py has their format.
+// the group's offsets only now and then. python/pabal/admin/_links/commit_log.py has their format.
 #pragma once
 
 #include <cstdint>

@@ -26,6 +26,6 @@ endif()
 
 set_target_properties(${programs} PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin INSTALL_RPATH "${PABAL_ORIGIN}/../lib")
-# The programs are part of the Python package, next to the library that they load. pabal._base.programs
-# locates them.
+# The programs are part of the Python package, next to the library that they load.
+# pabal._host.programs locates them.
 install(TARGETS ${programs} DESTINATION pabal/bin COMPONENT python)

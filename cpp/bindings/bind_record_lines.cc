@@ -1,4 +1,4 @@
-// The lines of `pabal consume`. python/pabal/command/record_lines.py turns a template into fields,
+// The lines of `pabal consume`. python/pabal/_cli/record_lines.py turns a template into fields,
 // and writes those that are not written here.
 #include <pybind11/stl.h>
 

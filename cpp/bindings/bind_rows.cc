@@ -1,5 +1,5 @@
 // The work that change capture does for each value of each row: it reads PostgreSQL's text from
-// COPY or from the log, and writes JSON. python/pabal/connect/sources/rows.py describes the rows.
+// COPY or from the log, and writes JSON. python/pabal/connect/_sources/rows.py describes the rows.
 #include <cstdint>
 #include <memory>
 #include <optional>

@@ -1,7 +1,7 @@
 // Writes Python's objects as compact JSON. It is the only such encoder: `send`, `write`, the JSON
 // serializer and connectors all use it. It knows JSON's own classes, dates and times, and asks a
-// hook about every other class; pabal._base.json_writing describes the hook. Needs the interpreter
-// lock.
+// hook about every other class; pabal._client.serializing.json_writing describes the hook. Needs
+// the interpreter lock.
 #pragma once
 
 #include <pybind11/pybind11.h>

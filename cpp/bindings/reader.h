@@ -35,7 +35,8 @@ protected:
     ~ReaderSource() = default;
 };
 
-// `owner` keeps the source alive. `holders` is the consumer's `pabal._client.holders.Holders`.
+// `owner` keeps the source alive. `holders` is the consumer's
+// `pabal._client.consuming.holders.Holders`.
 pybind11::object make_reader(pybind11::object owner, ReaderSource* source,
                              ReaderSource::Holder holder, pybind11::object holders);
 

@@ -36,7 +36,7 @@ public:
         std::int64_t time = -1;  // In milliseconds; negative if the row has none.
     };
 
-    // pabal.tables.chunks has the functions.
+    // pabal.tables._writing.chunks has the functions.
     RowRecords(const pybind11::iterable& rows, pybind11::object record_of, pybind11::object refuse,
                pybind11::object key_and_time_of, pybind11::object fields_for, pybind11::object hook,
                bool has_key, pybind11::object key_field, pybind11::object time_field,

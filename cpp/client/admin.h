@@ -1,7 +1,7 @@
 // The connections of an admin client, used by one call at a time and on one shard. One connection
 // leads to any broker, and others to the brokers that the last metadata names. A lost connection is
 // opened again; a refused login is not retried. The caller encodes, routes and repeats requests
-// (python/pabal/_requests). Only Metadata, which is large, is decoded here.
+// (python/pabal/_client/requests). Only Metadata, which is large, is decoded here.
 #pragma once
 
 #include <map>

@@ -1,6 +1,6 @@
 // Rows of a CSV file that follow RFC 4180 and have a cell for each column. The block does the work
-// for each cell, and decides nothing: python/pabal/rows/csv_blocks.py chooses the types from its
-// samples, and converts every cell that is not in a standard spelling.
+// for each cell, and decides nothing: python/pabal/tables/_files/csv_blocks.py chooses the types
+// from its samples, and converts every cell that is not in a standard spelling.
 #pragma once
 
 #include <array>

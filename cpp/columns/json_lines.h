@@ -1,6 +1,6 @@
 // Checks the lines of a file of JSON objects, and spells each as pabal's encoder would: without
 // white space, with the fewest escapes, and with the digits that its numbers have. It reports no
-// errors: python/pabal/rows/file_rows.py reads what it refuses, and says what is wrong.
+// errors: python/pabal/tables/_files/file_rows.py reads what it refuses, and says what is wrong.
 #pragma once
 
 #include <cstddef>

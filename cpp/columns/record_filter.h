@@ -1,7 +1,7 @@
 // Decides for one record at a time whether it matches a condition. Unlike `Computation` it has no
 // schema: each field has the type that its record declares, or else that of its JSON, and numbers
-// are compared by their digits. python/pabal/search/terms.py lists the functions. Used by one
-// thread at a time.
+// are compared by their digits. python/pabal/tables/_search/terms.py lists the functions. Used by
+// one thread at a time.
 #pragma once
 
 #include <cstdint>

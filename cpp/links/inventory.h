@@ -1,6 +1,6 @@
 // What the source of a link has besides the records that are copied: other topics, the ends of
 // topics that have failed over, groups, ACLs, users and quotas. The brokers only read and show it;
-// python/pabal/links/coverage.py decides what is left behind.
+// python/pabal/admin/_links/coverage.py decides what is left behind.
 #pragma once
 
 #include <optional>

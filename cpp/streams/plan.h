@@ -45,7 +45,7 @@ struct Plan {
         std::size_t changelog = none;  // A topic; `none` for a global table.
         bool is_queryable = false;     // The step is a `Table`.
         // State can be kept if `definition` is the same, and if the fields that both programs have
-        // have definitions that fit; see pabal/streams/changes.py.
+        // have definitions that fit; see pabal/streams/_building/changes.py.
         std::string definition;
         std::map<std::string, std::string> fields;
         columns::Schema schema;             // The types and defaults of `fields`.

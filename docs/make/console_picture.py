@@ -7,7 +7,7 @@ from pathlib import Path
 
 from playwright.sync_api import sync_playwright
 
-from pabal.command.console_demo import airport
+from pabal._cli.console_demo import airport
 
 PICTURE = Path(__file__).parents[1] / "console.png"
 ONLY_LOOPBACK = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]

@@ -22,14 +22,14 @@ import griffe
 
 import pabal
 from pabal import config, pytest_plugin, settings
-from pabal.command import cli
-from pabal.command.http_options import add_http_options
-from pabal.command.kafka import tool
-from pabal.command.parser import CommandParser
+from pabal._cli import cli
+from pabal._cli.http_options import add_http_options
+from pabal._cli.kafka import tool
+from pabal._cli.parser import CommandParser
+from pabal._http import HttpSettings
+from pabal._testing.options import MARKERS
 from pabal.connect import ConnectorOptions, Connectors, Sink, Source, Worker
-from pabal.connect.config import catalog
-from pabal.fixtures.options import MARKERS
-from pabal.http import HttpSettings
+from pabal.connect._config import catalog
 from pabal.streams.settings import StreamsSettings
 
 DOCS = Path(__file__).resolve().parents[1]

@@ -17,41 +17,33 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from pabal import (
-        aio,
-        backups,
-        balancing,
-        connect,
-        errors,
-        explore,
-        faults,
-        links,
-        queues,
-        registry,
-        schemas,
-        search,
-        serializers,
-        simulation,
-        streams,
-        tables,
-        tracing,
-    )
+    from pabal import _queues as queues
+    from pabal import connect, errors, explore, registry, streams, tables
     from pabal._base.version import __version__
-    from pabal._dead_letters.final_error import FinalError
-    from pabal.acls import Acl, AclFilter
-    from pabal.admin import Admin
-    from pabal.backups import Backups, backup, restore
+    from pabal._client import aio, tracing
+    from pabal._client.consuming.consumer import Consumer
+    from pabal._client.dead_letters.final_error import FinalError
+    from pabal._client.producing.producer import Producer, RecordMetadata
+    from pabal._client.serializing import serializers
+    from pabal._console import Console
+    from pabal._protocol.acls import Acl, AclFilter
+    from pabal._protocol.records import Record, TopicPartition
+    from pabal._queues import Job, Queue
+    from pabal._testing import simulation
+    from pabal._testing.simulation import InvariantViolated, Simulation, SimulationResult
+    from pabal.admin import _backups as backups
+    from pabal.admin import _balancing as balancing
+    from pabal.admin import _links as links
+    from pabal.admin._admin import Admin
+    from pabal.admin._backups import Backups, backup, restore
+    from pabal.admin._group import Group
+    from pabal.admin._links import Link
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
-    from pabal.console import Console
-    from pabal.consumer import Consumer
-    from pabal.faults import Fault
-    from pabal.group import Group
-    from pabal.links import Link
-    from pabal.producer import Producer, RecordMetadata
-    from pabal.queues import Job, Queue
-    from pabal.records import Record, TopicPartition
-    from pabal.simulation import InvariantViolated, Simulation, SimulationResult
+    from pabal.cluster import _faults as faults
+    from pabal.cluster._faults import Fault
+    from pabal.registry._schemas import serializers as schemas
     from pabal.streams import Streams
+    from pabal.tables import _search as search
 
 __all__ = [
     "Acl",
@@ -106,33 +98,33 @@ __all__ = [
 # Modules are imported when a name is first used, because the command line and the pytest plugin are
 # loaded on every run and need none of them.
 _ORIGINS = {
-    "Acl": "pabal.acls",
-    "AclFilter": "pabal.acls",
+    "Acl": "pabal._protocol.acls",
+    "AclFilter": "pabal._protocol.acls",
     "Admin": "pabal.admin",
     "Backups": "pabal.backups",
     "Broker": "pabal.cluster",
     "Clock": "pabal.cluster",
     "Cluster": "pabal.cluster",
     "Console": "pabal.console",
-    "Consumer": "pabal.consumer",
-    "Fault": "pabal.faults",
-    "FinalError": "pabal._dead_letters.final_error",
-    "Group": "pabal.group",
+    "Consumer": "pabal._client.consuming.consumer",
+    "Fault": "pabal.cluster._faults",
+    "FinalError": "pabal._client.dead_letters.final_error",
+    "Group": "pabal.admin._group",
     "InvariantViolated": "pabal.simulation",
-    "Job": "pabal.queues",
-    "Link": "pabal.links",
+    "Job": "pabal._queues",
+    "Link": "pabal.admin._links",
     "PartitionState": "pabal.cluster",
-    "Producer": "pabal.producer",
-    "Queue": "pabal.queues",
+    "Producer": "pabal._client.producing.producer",
+    "Queue": "pabal._queues",
     "Rack": "pabal.cluster",
-    "Record": "pabal.records",
-    "RecordMetadata": "pabal.producer",
+    "Record": "pabal._protocol.records",
+    "RecordMetadata": "pabal._client.producing.producer",
     "Security": "pabal.cluster",
     "Simulation": "pabal.simulation",
     "SimulationResult": "pabal.simulation",
     "Streams": "pabal.streams",
     "Topic": "pabal.cluster",
-    "TopicPartition": "pabal.records",
+    "TopicPartition": "pabal._protocol.records",
     "__version__": "pabal._base.version",
     "backup": "pabal.backups",
     "restore": "pabal.backups",

@@ -2,6 +2,6 @@
 
 import sys
 
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 sys.exit(main())

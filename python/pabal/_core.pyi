@@ -4,9 +4,9 @@ from datetime import timedelta
 from threading import Thread
 from typing import Any, Generic, Literal, NamedTuple, TypeVar, final
 
-from pabal.rows.column_types import Format, Schema, Type
-from pabal.streams.offline.in_memory import NewRecord
-from pabal.streams.steps import Step
+from pabal.streams._building.steps import Step
+from pabal.streams._offline.in_memory import NewRecord
+from pabal.tables._rows.column_types import Format, Schema, Type
 
 def type_text(type: Type) -> str: ...
 def type_name(type: Type) -> str: ...
@@ -252,7 +252,7 @@ def bytes_of(data: object, field: str) -> bytes | None: ...
 def crc32c(data: bytes, before: int = 0) -> int: ...
 def inflate(codec: int, data: bytes, limit: int) -> bytes: ...
 
-# The size of the whole batches, and the last fields of `pabal.backups.batch_runs.Run`.
+# The size of the whole batches, and the last fields of `pabal.admin._backups.batch_runs.Run`.
 def scan_batches(
     data: bytes, start: int, bound: int
 ) -> tuple[int, int, int, int, int, int, bool, dict[int, int]]: ...

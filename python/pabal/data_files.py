@@ -4,8 +4,8 @@ The files of a running broker can be read, too, up to what it has written. A cor
 `CorruptFileError`, which names the file and the position.
 """
 
-from pabal.files.batches import Batch, CorruptFileError, StoredRecord, read_batches
-from pabal.files.indexes import (
+from pabal._protocol.data_files.batches import Batch, CorruptFileError, StoredRecord, read_batches
+from pabal._protocol.data_files.indexes import (
     AbortedTransaction,
     offset_index,
     producer_snapshot,

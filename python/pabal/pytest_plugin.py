@@ -65,16 +65,16 @@ if TYPE_CHECKING:
 
     from pluggy import Result
 
+    from pabal._testing.applications import Applications
+    from pabal._testing.early_cluster import EarlyCluster
+    from pabal._testing.fault_search import FaultSearch
+    from pabal._testing.sharing import SharedClusters
+    from pabal.admin._links import Link
     from pabal.cluster import Cluster, Security, Topic
-    from pabal.cluster.autopsy import Start
-    from pabal.cluster.broker import Isolation
-    from pabal.cluster.layout import Ports
-    from pabal.connect.worker import Worker
-    from pabal.fixtures.applications import Applications
-    from pabal.fixtures.early_cluster import EarlyCluster
-    from pabal.fixtures.fault_search import FaultSearch
-    from pabal.fixtures.sharing import SharedClusters
-    from pabal.links import Link
+    from pabal.cluster._autopsy import Start
+    from pabal.cluster._broker import Isolation
+    from pabal.cluster._layout import Ports
+    from pabal.connect._worker import Worker
     from pabal.registry import Registry
     from pabal.streams import TestDriver
 
@@ -213,7 +213,7 @@ class _LikeKafkaFlag(argparse.Action):
     def __call__(
         self, parser: object, namespace: argparse.Namespace, word: Any, option: object = None
     ) -> None:
-        from pabal._base.like_kafka import is_release_word
+        from pabal._protocol.like_kafka import is_release_word
 
         given = vars(namespace)
         if word and is_release_word(word):
@@ -226,7 +226,7 @@ class _LikeKafkaFlag(argparse.Action):
     @staticmethod
     def close_in(args: list[str]) -> None:
         """Give the flag a value wherever no release follows it, so that it takes no path."""
-        from pabal._base.like_kafka import is_release_word
+        from pabal._protocol.like_kafka import is_release_word
 
         for word in args:
             flag, _, value = word.partition("=")
@@ -296,15 +296,15 @@ def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) 
     """Start the cluster of ``pabal_env`` or ``pabal_port``."""
     sys.meta_path.insert(0, finder := _PlainImports())
     early_config.add_cleanup(finder.remove)
-    from pabal.fixtures.options import parse_like_kafka, starts_early
+    from pabal._testing.options import parse_like_kafka, starts_early
 
     with suppress(pytest.UsageError):  # It is reported with the mistakes in other options.
         parse_like_kafka(early_config)
     _LikeKafkaFlag.close_in(args)
     _LikeKafkaFlag.give_back_paths(early_config.known_args_namespace)
     if starts_early(early_config) and not early_config.pluginmanager.has_plugin(_EARLY):
+        from pabal._testing.early_cluster import EarlyCluster
         from pabal.errors import PabalError
-        from pabal.fixtures.early_cluster import EarlyCluster
 
         with suppress(PabalError, ValueError):  # Such as a port in use. Each test reports it.
             early_config.pluginmanager.register(EarlyCluster(early_config), _EARLY)
@@ -312,12 +312,12 @@ def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
-    from pabal._base.crashes import keep_standard_error
-    from pabal.fixtures.fault_search import FaultSearch
-    from pabal.fixtures.forgotten_awaits import ForgottenAwaits
-    from pabal.fixtures.options import MARKERS
-    from pabal.fixtures.sharing import SharedClusters
-    from pabal.fixtures.unfinished_sends import UnfinishedSends
+    from pabal._host.crashes import keep_standard_error
+    from pabal._testing.fault_search import FaultSearch
+    from pabal._testing.forgotten_awaits import ForgottenAwaits
+    from pabal._testing.options import MARKERS
+    from pabal._testing.sharing import SharedClusters
+    from pabal._testing.unfinished_sends import UnfinishedSends
 
     keep_standard_error()  # Pytest does not capture during this hook.
     if _LikeKafkaFlag.give_back_paths(config.option):
@@ -337,7 +337,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat a test for each release of Kafka that its marker lists."""
-    from pabal.fixtures.releases import parametrize_releases
+    from pabal._testing.releases import parametrize_releases
 
     parametrize_releases(metafunc, [*metafunc.definition.iter_markers("pabal_cluster")])
 
@@ -350,7 +350,7 @@ def pytest_runtest_makereport(
 
     This runs after pytest's hook for xfail, and before those of reporters such as Allure.
     """
-    from pabal.fixtures.fault_runs import applications_of
+    from pabal._testing.fault_runs import applications_of
 
     outcome = yield
     if outcome.excinfo is not None:
@@ -375,8 +375,8 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
     # pytest-timeout does this after a failure, too, but only once the report is made.
     if cancel_timer := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
         cancel_timer(item=item)
-    from pabal.cluster.autopsy import autopsy
-    from pabal.fixtures.failure_pages import save_pictures
+    from pabal._testing.failure_pages import save_pictures
+    from pabal.cluster._autopsy import autopsy
 
     starts: dict[Cluster, Start | None] = {shared.cluster: shared.start} if shared else {}
     starts.update(dict.fromkeys(own))
@@ -390,7 +390,7 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     """End a test whose application has failed."""
-    from pabal.fixtures.fault_runs import applications_of
+    from pabal._testing.fault_runs import applications_of
 
     applications = applications_of(item)
     with nullcontext() if applications is None else applications.supervising():
@@ -417,7 +417,7 @@ def _search(config: pytest.Config) -> FaultSearch:
 
 
 def _marked(request: pytest.FixtureRequest, marker: str) -> dict[str, Any]:
-    from pabal.fixtures.options import marked
+    from pabal._testing.options import marked
 
     return marked(request.node, marker)
 
@@ -532,7 +532,7 @@ def pabal_registry(request: pytest.FixtureRequest, pabal_cluster: Cluster) -> It
     the serializers of the application remember their ids.
     """
     from pabal._base.local_clusters import OWN_CLIENT_ID
-    from pabal.cluster.cluster import parts_of
+    from pabal.cluster._cluster import parts_of
 
     if (early := _shared(request.config).early) and early.registry:
         yield early.registry
@@ -553,7 +553,7 @@ def pabal_application(
     The child finds the cluster in ``KAFKA_BOOTSTRAP_SERVERS``, and is stopped after the test. With
     ``@pytest.mark.pabal_faults``, it is also killed and deployed anew at exact requests.
     """
-    from pabal.fixtures.applications import Applications
+    from pabal._testing.applications import Applications
 
     # Depending on the topic factory ends the children before the test's topics are deleted.
     has_wider = "pabal_application_factory" in request.fixturenames
@@ -576,7 +576,7 @@ def pabal_application_factory(
 
     The child ends with the block, or else with the session. It starts anew for a ``fresh`` test.
     """
-    from pabal.fixtures.applications import Applications
+    from pabal._testing.applications import Applications
 
     shared = _shared(request.config)
     applications = shared.applications = Applications(pabal_cluster, is_of_test=False)
@@ -591,8 +591,8 @@ def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> I
 
     Its connectors, their offsets and the topics that they created are deleted after the test.
     """
-    from pabal.cluster.cluster import parts_of
-    from pabal.connect.hosting import Hosting
+    from pabal.cluster._cluster import parts_of
+    from pabal.connect._hosting import Hosting
 
     # Depending on the topic factory ends the connectors before the test's topics are deleted.
     worker = pabal_cluster.worker(offsets_topic=_unique_name("connect-offsets"))
@@ -633,8 +633,8 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         security: Security | None = None,
         like_kafka: bool | str | None = None,
     ) -> Cluster:
-        from pabal._base.like_kafka import within
-        from pabal.cluster.cluster import Cluster, parts_of
+        from pabal._protocol.like_kafka import within
+        from pabal.cluster._cluster import Cluster, parts_of
 
         is_marked = request.node.get_closest_marker("pabal_secure_cluster")
         if security is None and is_marked and "pabal_secure_cluster" not in request.fixturenames:
@@ -744,7 +744,7 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
 
 def _delete(cluster: Cluster, name: str) -> None:
     """Delete a topic, unless the test already deleted it."""
-    from pabal.cluster.cluster import parts_of
+    from pabal.cluster._cluster import parts_of
     from pabal.errors import UnknownTopicOrPartitionError
 
     parts_of(cluster).repair()

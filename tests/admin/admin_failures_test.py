@@ -14,7 +14,7 @@ from kio.static.constants import EntityType
 
 import pabal
 from pabal import errors
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually
 from support.wire import Plain, build, encoded
 

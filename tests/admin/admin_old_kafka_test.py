@@ -9,8 +9,8 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.balancing.throttles import LISTS, RATES
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal.admin._balancing.throttles import LISTS, RATES
 from support.clients_world import eventually, fresh
 from support.old_kafka import OldKafka, broker
 

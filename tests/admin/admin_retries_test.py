@@ -3,8 +3,9 @@
 import pytest
 
 import pabal
-from pabal import _requests, errors
-from pabal.admin import client_of
+from pabal import errors
+from pabal._client import requests
+from pabal.admin._admin import client_of
 
 ENDS = {("orders", 0): 10, ("orders", 1): 10}
 
@@ -94,14 +95,14 @@ def test_a_coordinator_is_awaited(cluster, admin, request_name, call):
 
 def test_a_view_without_retries_returns_the_rest(cluster, admin):
     cluster.fail("ListOffsets", error="NotLeaderOrFollower", partition=1)
-    results = _requests.offsets.spans(client_of(admin).without_retries(30), ENDS)
+    results = requests.offsets.spans(client_of(admin).without_retries(30), ENDS)
     assert (results.found, list(results.errors)) == ({("orders", 0): (0, 10)}, [("orders", 1)])
 
 
 def test_pages_of_partitions_are_followed(cluster, admin, monkeypatch):
-    monkeypatch.setattr(_requests.topics, "_PAGE_PARTITIONS", 3)
+    monkeypatch.setattr(requests.topics, "_PAGE_PARTITIONS", 3)
     admin.create_topic("bills", 8)
-    assert list(_requests.topics.eligible_leaders(client_of(admin), "bills")) == list(range(8))
+    assert list(requests.topics.eligible_leaders(client_of(admin), "bills")) == list(range(8))
     assert len(cluster.requests("DescribeTopicPartitions")) == 3
 
 

@@ -4,9 +4,9 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal._requests.routes import BROKER
-from pabal._requests.sending import Api, require, send
-from pabal.admin import client_of
+from pabal._client.requests.routes import BROKER
+from pabal._client.requests.sending import Api, require, send
+from pabal.admin._admin import client_of
 from support.kafka import free_ports
 
 # The broker offers this API only if a setting enables it, which stands in for an upgrade.

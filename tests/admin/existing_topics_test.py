@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.errors import TopicAlreadyExistsError
 from support.clients_world import fresh
 

@@ -7,9 +7,9 @@ import confluent_kafka
 import pytest
 
 import pabal
-from pabal.command.cli import main
-from pabal.health.groups import read_groups
-from pabal.health.layout import read_layout
+from pabal._cli.cli import main
+from pabal._health.groups import read_groups
+from pabal._health.layout import read_layout
 from support.clients_world import eventually, fresh
 
 

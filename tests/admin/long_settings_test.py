@@ -3,7 +3,7 @@
 import pytest
 
 import pabal
-from pabal.descriptions import OffsetAndMetadata
+from pabal._protocol.descriptions import OffsetAndMetadata
 
 NAME = "leader.replication.throttled.replicas"
 LONGEST = ",".join(f"{1000 + partition}:10" for partition in range(4096))

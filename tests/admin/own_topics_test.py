@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.connect import LinesSource
 from pabal.errors import PolicyViolationError
 from pabal.registry_client import RegistryClient

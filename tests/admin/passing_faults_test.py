@@ -7,7 +7,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal._requests.topic_policy import create_as_allowed
+from pabal._client.requests.topic_policy import create_as_allowed
 from support.clients_world import eventually
 
 MIB = 1 << 20

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 import pabal
-from pabal._base.record_codec import encode
-from pabal._requests.sending import Api, send
-from pabal.admin import client_of
-from pabal.record_layouts import APIS
+from pabal._client.requests.sending import Api, send
+from pabal._protocol.record_codec import encode
+from pabal._protocol.record_layouts import APIS
+from pabal.admin._admin import client_of
 
 
 def test_a_misspelled_dry_run_creates_no_topic():

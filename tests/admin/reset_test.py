@@ -8,8 +8,8 @@ import pytest
 
 from pabal._base.arguments import timestamp
 from pabal._base.duration import parse_duration
-from pabal._base.positions import parse_time
-from pabal.reset import parse_place
+from pabal._protocol.positions import parse_time
+from pabal.admin._reset import parse_place
 
 NOON = datetime(2026, 1, 5, 12, tzinfo=timezone.utc)
 

@@ -9,9 +9,9 @@ import pytest
 
 import pabal
 from backups.contents import PATIENCE, records
-from pabal._base.stores import S3Store
-from pabal.backups import BackupError
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal._host.stores import S3Store
+from pabal.admin._backups import BackupError
 from support.clients_world import eventually
 from support.kafka import free_ports
 

@@ -14,7 +14,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 import pabal
 from backups.contents import PATIENCE, committed, records, table
 from links.clusters import small_cluster
-from pabal import _requests
+from pabal._client import requests
 from pabal.errors import BrokerNotAvailableError
 from support.clients_world import eventually
 from support.seed import SEED
@@ -106,9 +106,9 @@ def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
             stop.set()
             for future in working:
                 future.result()
-    with closing(_requests.Client(servers)) as client:
+    with closing(requests.Client(servers)) as client:
         for clerk in clerks:  # It may have left a transaction open.
-            _requests.transactions.fence(client, clerk.name)
+            requests.transactions.fence(client, clerk.name)
     original = set(records(source, "ledger"))
     for number, counts in enumerate(least, 1):
         with small_cluster() as restored:
@@ -161,5 +161,5 @@ def test_the_same_from_apache_kafka(kafka, folder):
                 broker.start()
 
         back_up_under_load(broker, folder, 10, disturb)
-        with pytest.raises(pabal.backups.BackupError, match="only pabal's brokers"):
+        with pytest.raises(pabal.admin._backups.BackupError, match="only pabal's brokers"):
             pabal.restore(folder, broker.bootstrap_servers)

@@ -7,9 +7,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 import pabal
 from backups.contents import PATIENCE, values
-from pabal._requests.transactions import STATE_TOPIC
-from pabal.backups import BackupError
-from pabal.backups.source import Source
+from pabal._client.requests.transactions import STATE_TOPIC
+from pabal.admin._backups import BackupError
+from pabal.admin._backups.source import Source
 
 SALES = pabal.TopicPartition("sales", 0)
 

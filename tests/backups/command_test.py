@@ -5,7 +5,7 @@ import json
 import pytest
 
 from backups.contents import values
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 def test_a_deleted_topic_returns_from_an_earlier_backup(shop, folder, capsys, monkeypatch):

@@ -46,7 +46,7 @@ def test_since_takes_recent_records_and_whole_tables(shop, empty, folder):
     pabal.backup(shop, folder)
     with small_cluster(restore=folder) as whole:
         assert values(whole, "clicks") == [b"old", b"new"]
-    with pytest.raises(pabal.backups.BackupError, match="has whole backups"):
+    with pytest.raises(pabal.admin._backups.BackupError, match="has whole backups"):
         pabal.backup(shop, folder, since="1h")
     with pytest.raises(ValueError, match="since must be a time"):
         pabal.backup(shop, folder, since=7)

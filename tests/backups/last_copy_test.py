@@ -5,8 +5,8 @@ import pytest
 import pabal
 from backups.contents import values
 from links.clusters import small_cluster
-from pabal.backups import BackupError
-from pabal.backups.manifest import Origin, decoded, encoded
+from pabal.admin._backups import BackupError
+from pabal.admin._backups.manifest import Origin, decoded, encoded
 from support.server_processes import Servers, start
 
 ACL = pabal.Acl("ann", "read", "topic", "orders")

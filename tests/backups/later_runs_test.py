@@ -7,9 +7,9 @@ import pytest
 import pabal
 from backups.contents import records, table, values
 from links.clusters import small_cluster
-from pabal.backups import BackupError
-from pabal.backups.log_copies import LogCopies
-from pabal.backups.repository import Repository
+from pabal.admin._backups import BackupError
+from pabal.admin._backups.log_copies import LogCopies
+from pabal.admin._backups.repository import Repository
 
 COMPACTED = {"segment.ms": 1, "min.cleanable.dirty.ratio": 0, "delete.retention.ms": 0}
 

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from pabal import TopicPartition
-from pabal.backups.markers import Ending, MiscountError, Sample, count_included
+from pabal.admin._backups.markers import Ending, MiscountError, Sample, count_included
 
 LOG = TopicPartition("states", 0)
 PARTITIONS = [TopicPartition("orders", index) for index in range(3)]

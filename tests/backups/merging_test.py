@@ -6,8 +6,8 @@ import pytest
 
 import pabal
 from backups.contents import PATIENCE, records
-from pabal.backups.manifest import Chunk
-from pabal.backups.merging import CHUNK_BYTES, chunks_to_merge
+from pabal.admin._backups.manifest import Chunk
+from pabal.admin._backups.merging import CHUNK_BYTES, chunks_to_merge
 
 
 @pytest.mark.parametrize("nightly_bytes", [100, 10_000, 300_000, 3_000_000])

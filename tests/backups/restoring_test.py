@@ -10,18 +10,19 @@ from confluent_kafka import Producer
 import pabal
 from backups.contents import PATIENCE, committed, records, values
 from links.clusters import small_cluster
-from pabal import _core, _requests
-from pabal.backups import BackupError, loading
-from pabal.backups.batch_runs import Run, abort_marker
-from pabal.backups.target import Target
+from pabal import _core
+from pabal._client import requests
+from pabal.admin._backups import BackupError, loading
+from pabal.admin._backups.batch_runs import Run, abort_marker
+from pabal.admin._backups.target import Target
 from pabal.errors import ClusterAuthorizationFailedError, PolicyViolationError
 from pabal.registry_client import RegistryClient
 from support.kafka import free_ports
 
 
 def settings_of(cluster, topic):
-    client = _requests.Client(cluster.bootstrap_servers)
-    return _requests.configs.values(client, "topic", [topic]).one()
+    client = requests.Client(cluster.bootstrap_servers)
+    return requests.configs.values(client, "topic", [topic]).one()
 
 
 def test_records_offsets_and_groups_return_on_each_of_more_brokers(shop, folder):
@@ -94,8 +95,8 @@ def test_a_queue_repeats_only_its_unfinished_jobs(shop, empty, folder):
     with empty.queue("orders", group="cooks") as queue:
         queue.run(lambda job: jobs.append((job.value, job.delivery_count)), until_empty=True)
     assert jobs == [(b"tea", 2)]
-    client = _requests.Client(empty.bootstrap_servers)
-    limit = _requests.configs.describe(client, "group", "cooks")["share.delivery.count.limit"]
+    client = requests.Client(empty.bootstrap_servers)
+    limit = requests.configs.describe(client, "group", "cooks")["share.delivery.count.limit"]
     assert limit.value == "7"
 
 
@@ -113,8 +114,8 @@ def test_schemas_come_with_any_topic_and_no_id_gets_a_second_meaning(shop, empty
 
 
 def test_no_group_is_ahead_of_its_log(shop, empty, folder):
-    client = _requests.Client(shop.bootstrap_servers)
-    _requests.group_offsets.commit(client, "hasty", {pabal.TopicPartition("orders", 0): 99})
+    client = requests.Client(shop.bootstrap_servers)
+    requests.group_offsets.commit(client, "hasty", {pabal.TopicPartition("orders", 0): 99})
     pabal.backup(shop, folder)
     pabal.restore(folder, empty)
     assert committed(empty, "hasty", "orders") == 3
@@ -297,7 +298,7 @@ def test_a_user_with_few_rights_hears_what_is_missing(folder):
         till.begin_transaction()
         till.send("orders", b"open").result()
         with pytest.raises(
-            pabal.backups.BackupError, match=r"may be cut, in orders-0 .* grant Read"
+            pabal.admin._backups.BackupError, match=r"may be cut, in orders-0 .* grant Read"
         ):
             pabal.backup(servers, folder, **login)
         assert "ACLs are not saved" in str(pabal.Backups(folder).list()[0])

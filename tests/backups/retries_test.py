@@ -10,10 +10,10 @@ import pytest
 import pabal
 from backups.contents import PATIENCE, committed, records, values
 from links.clusters import small_cluster
-from pabal import _requests
-from pabal._requests import sending
-from pabal._requests.counting import Mark, count_thoroughly
-from pabal.backups import BackupError
+from pabal._client import requests
+from pabal._client.requests import sending
+from pabal._client.requests.counting import Mark, count_thoroughly
+from pabal.admin._backups import BackupError
 
 
 def commit(cluster, group, offset, topic="orders"):
@@ -87,8 +87,8 @@ def test_the_successor_of_a_silent_leader_is_asked(folder):
         with ThreadPoolExecutor() as pool:
             run = pool.submit(pabal.backup, cluster, folder, timeout=8, client_id="job")
             cluster.wait_until(lambda: cluster.requests("Fetch", client_id="job"))
-            with closing(_requests.Client(cluster.bootstrap_servers)) as client:
-                _requests.replicas.reassign(client, {("orders", 0): [0]})
+            with closing(requests.Client(cluster.bootstrap_servers)) as client:
+                requests.replicas.reassign(client, {("orders", 0): [0]})
             assert run.result().size_bytes > 0
 
 
@@ -134,8 +134,8 @@ def test_a_kafka_with_a_quota_is_backed_up_and_counted(kafka, empty, folder):
         wanted = records(broker, "films")
         admin.alter_quotas({"client-id": None}, {"consumer_byte_rate": 6e5})
         pabal.backup(servers, folder)
-        with closing(_requests.Client(servers)) as client:
-            topic = _requests.topics.describe(client, "films")
+        with closing(requests.Client(servers)) as client:
+            topic = requests.topics.describe(client, "films")
             mark, leaders = (
                 Mark("films", 0, 0, topic.id),
                 {("films", 0): topic.partitions[0].leader},

@@ -7,8 +7,8 @@ import pytest
 
 from backups.contents import PATIENCE
 from pabal._base.real_time import monotonic
-from pabal._base.stores import StoreBusyError
-from pabal.backups import repository, transfers
+from pabal._host.stores import StoreBusyError
+from pabal.admin._backups import repository, transfers
 
 TIMEOUT = 4000
 

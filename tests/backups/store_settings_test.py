@@ -9,9 +9,9 @@ from contextlib import suppress
 import pytest
 
 import pabal
-from pabal.backups import BackupError
+from pabal.admin._backups import BackupError
 from pabal.connect import DeltaSink, JsonLinesSink
-from pabal.connect.sinks.stores import S3Store
+from pabal.connect._sinks.stores import S3Store
 from support.bucket import PATH, Bucket
 
 CHECKSUM = "x-amz-checksum-sha256"

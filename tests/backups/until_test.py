@@ -8,10 +8,10 @@ import pytest
 import pabal
 from backups.contents import committed, table, values
 from backups.later_runs_test import COMPACTED, compact_away, put
-from pabal import _requests
-from pabal.backups.manifest import Manifest, Remarks, SavedLog, SavedTopic
-from pabal.backups.rewinding import _Commit, _keep_whole
-from pabal.cluster.cluster import parts_of
+from pabal._client import requests
+from pabal.admin._backups.manifest import Manifest, Remarks, SavedLog, SavedTopic
+from pabal.admin._backups.rewinding import _Commit, _keep_whole
+from pabal.cluster._cluster import parts_of
 
 
 def moment(cluster):
@@ -77,12 +77,12 @@ def test_later_settings_partitions_and_deletions_are_undone(shop, empty, folder)
     until = moment(shop)
     with shop.admin() as admin:
         admin.delete_records({("orders", 0): 3})
-    _requests.configs.alter(parts_of(shop).admin(), "topic", "orders", {"retention.ms": "60000"})
+    requests.configs.alter(parts_of(shop).admin(), "topic", "orders", {"retention.ms": "60000"})
     shop.topic("orders").add_partitions(3)
     pabal.backup(shop, folder)
     assert "as in backup 1: retention.ms" in str(pabal.restore(folder, empty, until=until))
     assert empty.topic("orders").offsets() == ((0, 4),)
-    settings = _requests.configs.describe(parts_of(empty).admin(), "topic", "orders")
+    settings = requests.configs.describe(parts_of(empty).admin(), "topic", "orders")
     assert settings["retention.ms"].source != "topic"
 
 

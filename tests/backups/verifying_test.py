@@ -5,8 +5,8 @@ import json
 import pytest
 
 import pabal
-from pabal.backups import BackupError
-from pabal.backups.manifest import decoded, encoded
+from pabal.admin._backups import BackupError
+from pabal.admin._backups.manifest import decoded, encoded
 
 
 def flipped(content, position):

@@ -12,9 +12,9 @@ import pytest
 
 from backups.contents import PATIENCE, committed, records
 from links.clusters import small_cluster
-from pabal.backups import collection
-from pabal.cluster import local_backend
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal.admin._backups import collection
+from pabal.cluster import _local_backend
 from support.bucket import PATH
 from support.manual import read_page
 from support.seed import SEED
@@ -156,7 +156,7 @@ class Shop:
 def test_each_night_leaves_a_backup_or_says_so(bucket, monkeypatch, nights, kept, rounds):
     evenings = [0.0] * kept
     monkeypatch.setattr(collection, "since_1970", lambda: evenings[-kept] + GUIDE_SECONDS)
-    monkeypatch.setattr(local_backend, "new_cluster_id", lambda: "MkU3OEVBNTcwNTJENDM2Qg")
+    monkeypatch.setattr(_local_backend, "new_cluster_id", lambda: "MkU3OEVBNTcwNTJENDM2Qg")
     with closing(Shop(bucket)) as shop:
         events = rounds * [
             *(shop.store_stumbles, shop.store_refuses, shop.brokers_stumble, shop.brokers_throttle),

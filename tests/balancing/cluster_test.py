@@ -7,7 +7,8 @@ import pytest
 import pabal
 from balancing.inspection import SLOW, held, losing_nothing, replicas, throttles
 from pabal import errors
-from pabal.balancing import cancel_moves, mover, plan_balance
+from pabal.admin._balancing import mover
+from pabal.balancing import cancel_moves, plan_balance
 
 RATE = "leader.replication.throttled.rate"
 LEADERS = "leader.replication.throttled.replicas"

@@ -9,7 +9,7 @@ import pytest
 
 import pabal
 from balancing.inspection import SLOW, held, throttles
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 
 from pabal import TopicPartition
-from pabal.balancing.planner import plan_replicas
-from pabal.balancing.state import BrokerState, ClusterState, Directory, PartitionPlace
+from pabal.admin._balancing.planner import plan_replicas
+from pabal.admin._balancing.state import BrokerState, ClusterState, Directory, PartitionPlace
 
 GB = 10**9
 

@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from balancing.inspection import held, throttles
-from pabal._requests import sending
+from pabal._client.requests import sending
 from pabal.balancing import plan_balance
 
 pytestmark = pytest.mark.filterwarnings("ignore:broker . is down; orders waits for it")

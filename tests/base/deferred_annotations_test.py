@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from pabal._client.partitioners import check_partitioner
-from pabal.connect.config.fields import type_of
-from pabal.rows.class_fields import class_fields
-from pabal.streams.functions.signatures import UNKNOWN, Signature
+from pabal._client.producing.partitioners import check_partitioner
+from pabal.connect._config.fields import type_of
+from pabal.streams._functions.signatures import UNKNOWN, Signature
+from pabal.tables._rows.class_fields import class_fields
 
 PROGRAM = """
 import dataclasses, functools, multiprocessing, typing, xml

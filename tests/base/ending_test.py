@@ -75,7 +75,7 @@ def test_a_sent_record_is_delivered(cluster, tmp_path, way):
 
 @pytest.mark.parametrize("way", ["exit", "executor", "pool"])
 def test_a_record_that_cannot_be_delivered_is_reported(cluster, tmp_path, way):
-    code = f"{START}from pabal._base import ending; ending.LONGEST = 0.1\n{ENDINGS[way]}"
+    code = f"{START}from pabal._host import ending; ending.LONGEST = 0.1\n{ENDINGS[way]}"
     with cluster.fail("Produce", error="NotEnoughReplicas"):
         assert "1 record to lost" in stderr_of(tmp_path, code, cluster.bootstrap_servers, "lost")
 

@@ -88,7 +88,7 @@ def test_running_and_paused_brokers_end(start: Start) -> None:
 
 def test_a_broker_ends_that_is_still_starting(start: Start) -> None:
     program = start("""
-        from pabal.cluster.process import ServerProcess
+        from pabal.cluster._process import ServerProcess
         ServerProcess.wait = wait_for_the_test
         pabal.Cluster(isolation="process")
     """)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.background import BackgroundCluster
+from pabal._cli.background import BackgroundCluster
 
 FILES = 1100
 

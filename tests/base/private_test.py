@@ -5,8 +5,8 @@ import stat
 
 import pytest
 
-from pabal._base.private import make_private_folder, write_private
-from pabal._base.state import make_state_directory
+from pabal._host.private import make_private_folder, write_private
+from pabal._host.state import make_state_directory
 
 
 @pytest.fixture(autouse=True)

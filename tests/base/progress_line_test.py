@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from pabal import display
+from pabal._base import display
 
 
 class Terminal(io.StringIO):

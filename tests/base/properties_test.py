@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal._base.properties import read_properties
+from pabal._protocol.properties import read_properties
 
 
 @pytest.mark.parametrize(

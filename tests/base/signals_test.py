@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal._base.signals import handled_by, interrupted_by
+from pabal._host.signals import handled_by, interrupted_by
 from support.proc import HAS_FULL_PROC
 
 PROGRAM = """

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 import pabal
-from pabal.health.findings import check_cluster
+from pabal._health.findings import check_cluster
 from support.clients_world import eventually
 
 PARTITIONS = range(4)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from security.hosts import may_make_hosts
 from support.dry_run import dry_run
 from support.server_processes import PATIENCE

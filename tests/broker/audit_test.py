@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.acls import Acl
+from pabal._protocol.acls import Acl
 from support.clients_world import eventually
 from support.server_processes import Servers, start
 

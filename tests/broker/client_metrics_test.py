@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 
 import pabal
 from conformance.scripts.telemetry import Client
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually
 from support.wire import Wire
 

@@ -16,7 +16,7 @@ from broker.fail_over_test import traffic
 from broker.log_directories_test import cluster as three_brokers  # noqa: F401
 from broker.log_directories_test import second_directory
 from pabal import errors
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually, read
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"

@@ -13,7 +13,7 @@ from contextlib import suppress
 import pytest
 
 import pabal
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError
 from support.clients_world import eventually
 from support.dry_run import assert_agree, dry_run

@@ -15,7 +15,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.cluster.process import server_program
+from pabal.cluster._process import server_program
 from support.housekeeping import RARE_HOUSEKEEPING
 from support.kafka import free_ports
 

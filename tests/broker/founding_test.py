@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from pabal import _core
-from pabal.cluster.process import properties_text, server_program
+from pabal.cluster._process import properties_text, server_program
 from pabal.config import BROKER
 from support.clients_world import eventually
 from support.server_processes import CLUSTER_ID, Servers

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually
 from support.damage import stored_values
 from support.ledger import PATIENCE, Ledger

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pabal
 from pabal._base.real_time import is_true_by, monotonic
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 
 LIMIT = 256
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, -1)

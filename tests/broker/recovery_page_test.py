@@ -11,7 +11,7 @@ import confluent_kafka
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support import damage
 from support.clients_world import eventually
 from support.ledger import Ledger

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from pabal._base.programs import native_program
-from pabal._base.properties import read_properties
-from pabal.command.dump import documents
+from pabal._cli.dump import documents
+from pabal._host.programs import native_program
+from pabal._protocol.properties import read_properties
 
 SERVER = str(native_program("pabal-server"))
 PABAL = [sys.executable, "-m", "pabal"]

@@ -11,8 +11,8 @@ import pytest
 
 import pabal
 from chaos.slow_disk import SlowDisk
-from pabal.cluster.process import ServerProcess
-from pabal.health.findings import check_cluster
+from pabal._health.findings import check_cluster
+from pabal.cluster._process import ServerProcess
 from support import damage
 from support.clients_world import PATIENCE, eventually
 from support.server_processes import Server, Servers, start

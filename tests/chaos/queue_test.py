@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal._base import watchdog
+from pabal._host import watchdog
 from support.clients_world import eventually
 from support.seed import SEED
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from chaos.network import Network
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 
 __all__ = ["CLUSTER_ID", "PORT", "Server"]
 

@@ -15,7 +15,7 @@ from chaos.network import Network
 from chaos.servers import CLUSTER_ID, PORT
 from chaos.slow_disk import SlowDisk
 from chaos.traffic import Traffic
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from support.server_processes import launcher_of
 
 __all__ = ["PATIENCE_SECONDS", "SERVERS", "SICKNESSES", "Hosts"]

@@ -14,8 +14,8 @@ from collections import defaultdict
 import pytest
 
 import pabal
-from pabal._base import ending
-from pabal.streams.live.awaited import AsyncTableView
+from pabal._host import ending
+from pabal.streams._live.aio import AsyncTableView
 from support.clients_world import PATIENCE, fresh
 
 HOUR = 3600
@@ -146,7 +146,7 @@ async def test_a_producer_goes_on_after_an_abort_that_was_held_up(cluster, name,
 UNCLOSED = """
 import asyncio, signal, sys
 import pabal.aio
-from pabal._base import ending
+from pabal._host import ending
 
 async def start(awaitable):
     await awaitable

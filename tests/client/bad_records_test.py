@@ -10,10 +10,10 @@ from itertools import islice
 
 import pytest
 
-from pabal._client import poller
-from pabal._client.holders import Holders
-from pabal._client.read_positions import finished
-from pabal.consumer import poller_of
+from pabal._client.consuming import poller
+from pabal._client.consuming.consumer import poller_of
+from pabal._client.consuming.holders import Holders
+from pabal._client.consuming.read_positions import finished
 from pabal.serializers import SerializationError
 from support.clients_world import PATIENCE, eventually, fresh
 from support.seed import SEED, seeds

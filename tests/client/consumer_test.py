@@ -14,8 +14,9 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 import pabal
-from pabal import errors, serializers
-from pabal.records import OffsetAndMetadata
+from pabal import errors
+from pabal._client.serializing import serializers
+from pabal._protocol.records import OffsetAndMetadata
 from pabal.serializers import SerializationError
 from support.clients_world import eventually, fresh, read, topic_for_old_records
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import pytest
 
-from pabal.consumer import poller_of
+from pabal._client.consuming.consumer import poller_of
 from support.clients_world import PATIENCE, fresh
 from support.seed import seeds
 

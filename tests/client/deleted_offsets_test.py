@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from pabal.consumer import poller_of
+from pabal._client.consuming.consumer import poller_of
 from support.clients_world import PATIENCE, eventually, fresh
 
 

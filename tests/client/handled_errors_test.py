@@ -9,7 +9,7 @@ from operator import methodcaller
 
 import pytest
 
-from pabal._base import ending
+from pabal._host import ending
 from pabal.errors import MessageTooLargeError
 from support.clients_world import PATIENCE, eventually, fresh
 

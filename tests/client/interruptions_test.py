@@ -14,8 +14,8 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.consumer import poller_of
-from pabal.producer import core_of
+from pabal._client.consuming.consumer import poller_of
+from pabal._client.producing.producer import core_of
 from support.clients_world import PATIENCE, eventually, fresh
 from support.interrupting import TimeLimitError, at_every_step
 from support.seed import SEED

@@ -9,7 +9,7 @@ import pytest
 
 import pabal
 from pabal._base.local_clusters import clock_advances
-from pabal.consumer import OffsetAndMetadata, poller_of
+from pabal._client.consuming.consumer import OffsetAndMetadata, poller_of
 from support.clients_world import PATIENCE, eventually, fresh, read
 from support.port_forward import PortForward
 

@@ -6,8 +6,8 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal._client import feed
-from pabal._client.subscription import Subscription
+from pabal._client.consuming import feed
+from pabal._client.consuming.subscription import Subscription
 from running.members import running
 from support.clients_world import PATIENCE, fresh
 

@@ -18,10 +18,10 @@ import pytest
 
 import pabal
 import pabal.aio
-from pabal._client import poller
-from pabal._client.holders import Holder
-from pabal._client.read_positions import finished
-from pabal.consumer import _next_record, poller_of
+from pabal._client.consuming import poller
+from pabal._client.consuming.consumer import _next_record, poller_of
+from pabal._client.consuming.holders import Holder
+from pabal._client.consuming.read_positions import finished
 from support.clients_world import PATIENCE, eventually
 from support.seed import SEED
 

@@ -22,9 +22,10 @@ from pathlib import Path
 from typing import Any
 
 import pabal
-from pabal import _core, data_files, serializers
-from pabal._base import record_codec
+from pabal import _core, data_files
 from pabal._client.client_config import ADMIN, CONSUMER, PRODUCER
+from pabal._client.serializing import serializers
+from pabal._protocol import record_codec
 
 # Short timeouts for calls that wait.
 QUICK = {"request_timeout_ms": 200, "default_api_timeout_ms": 300}

@@ -257,7 +257,7 @@ def test_flush_waits_for_callbacks(cluster: pabal.Cluster) -> None:
     called: list[int] = []
     with cluster.producer(linger="1m") as producer:
 
-        def callback(done: pabal.producer.DeliveryFuture) -> None:
+        def callback(done: pabal._client.producing.producer.DeliveryFuture) -> None:
             producer.flush()  # It must not wait for itself.
             topic.read()  # Slower than the return from flush.
             called.append(done.result().offset)
@@ -271,7 +271,7 @@ def test_flush_waits_for_callbacks(cluster: pabal.Cluster) -> None:
 def test_flush_gives_up_on_a_blocked_callback(
     cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal._client.callbacks._LONGEST_CALLBACK", 0.01)
+    monkeypatch.setattr("pabal._client.producing.callbacks._LONGEST_CALLBACK", 0.01)
     has_flushed = threading.Event()
     with cluster.producer(linger="1m") as producer:
         producer.send(fresh(), b"v").add_done_callback(lambda _: has_flushed.wait())

@@ -14,8 +14,8 @@ import pytest
 import pabal
 import pabal.aio
 from pabal import errors
-from pabal._running.window import Window
-from pabal.consumer import poller_of
+from pabal._client.consuming.consumer import poller_of
+from pabal._client.running.window import Window
 from support.clients_world import eventually, fresh, read
 
 Partition = tuple[str, int]

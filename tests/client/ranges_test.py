@@ -14,7 +14,7 @@ import pytest
 import pabal
 from pabal import aio, errors
 from pabal._base.real_time import monotonic
-from pabal._client import ranges
+from pabal._client.consuming import ranges
 from pabal.serializers import SerializationError
 from support.clients_world import eventually, fresh
 

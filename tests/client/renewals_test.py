@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import pabal
-from pabal.consumer import OffsetAndMetadata, poller_of
+from pabal._client.consuming.consumer import OffsetAndMetadata, poller_of
 from support.clients_world import PATIENCE, eventually, read
 from support.housekeeping import RARE_HOUSEKEEPING
 from support.seed import SEED

@@ -9,8 +9,7 @@ from typing import Any
 
 import pytest
 
-from pabal import settings
-from pabal._client import client_config
+from pabal._client import client_config, settings
 
 CPP = Path(__file__).parents[2] / "cpp"
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import fresh, read
 
 
@@ -123,7 +123,7 @@ def test_a_reader_gets_a_late_commit_and_no_aborted_record(cluster, topic, reade
 
 
 def test_a_read_waits_for_a_transaction_that_ends_meanwhile(cluster, topic, monkeypatch):
-    monkeypatch.setattr("pabal._client.offset_lookups.MARKER_SECONDS", 3600)
+    monkeypatch.setattr("pabal._client.consuming.offset_lookups.MARKER_SECONDS", 3600)
     with cluster.producer(transactional_id=topic.name) as producer, ThreadPoolExecutor() as pool:
         with producer.transaction():
             producer.send(topic, {"cups": 6}, partition=0).result()

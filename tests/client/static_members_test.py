@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.records import TopicPartition
+from pabal._protocol.records import TopicPartition
 from support.clients_world import eventually, fresh
 
 PARTITIONS = 4

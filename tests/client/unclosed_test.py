@@ -36,7 +36,7 @@ from unittest import mock
 import pabal
 
 # Whatever an ordinary exit waits for would take an hour.
-mock.patch.multiple("pabal._base.ending", LONGEST=3600, BRIEF=0.2).start()
+mock.patch.multiple("pabal._host.ending", LONGEST=3600, BRIEF=0.2).start()
 config = {"broker.session.timeout.ms": 3_600_000}
 cluster = pabal.Cluster(brokers=3, isolation=sys.argv[1], config=config, timeout=3600)
 cluster.create_topic("stuck", replication_factor=3)

@@ -13,7 +13,7 @@ import pytest
 
 import pabal
 from pabal import aio, errors
-from pabal.records import OffsetAndMetadata
+from pabal._protocol.records import OffsetAndMetadata
 
 ON_CLUSTER: list[tuple[Callable[[Any], object], type[Exception], str]] = [
     (lambda c: c.create_topic(3), TypeError, "name must be a str, not int: 3"),

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from pabal.cluster.autopsy import autopsy
+from pabal.cluster._autopsy import autopsy
 
 
 def test_markers_and_aborted_records_do_not_look_like_duplicates(pabal_cluster, pabal_topic):

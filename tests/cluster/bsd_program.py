@@ -9,7 +9,7 @@ import sys
 from http.client import HTTPConnection
 
 import pabal
-from pabal.http.server import HttpServer, Route
+from pabal._http.server import HttpServer, Route
 
 
 def outcome_of_connecting(port: int) -> int:

@@ -10,7 +10,7 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.cluster.broker import Isolation
+from pabal.cluster._broker import Isolation
 from support.kafka import consecutive_ports, free_ports
 
 

@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 import pabal
-from pabal.http.server import HttpServer, Route
+from pabal._http.server import HttpServer, Route
 from support.proc import HAS_FULL_PROC
 from support.wire import Wire
 from support.wire_requests import settled

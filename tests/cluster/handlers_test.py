@@ -9,7 +9,7 @@ from contextlib import suppress
 import pytest
 
 import pabal
-from pabal._base.signals import handled_by
+from pabal._host.signals import handled_by
 from support.clients_world import PATIENCE, eventually, fresh
 from support.seed import SEED
 

@@ -6,8 +6,8 @@ import tempfile
 import pytest
 
 import pabal
-from pabal.command.cli import main
-from pabal.command.kafka.server_files import ServerFile
+from pabal._cli.cli import main
+from pabal._cli.kafka.server_files import ServerFile
 
 
 @pytest.fixture

@@ -9,11 +9,12 @@ import pytest
 
 import pabal
 from console.viewer import Viewer
-from pabal import _core, _requests, errors, explore
+from pabal import _core, errors, explore
+from pabal._client import requests
 from pabal._client.client_config import PRODUCER, resolve
 from pabal._client.client_security import ClientSecurity
-from pabal.cluster.partition import Partition
-from pabal.record_layouts import APIS
+from pabal._protocol.record_layouts import APIS
+from pabal.cluster._partition import Partition
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from pabal.schemas import AvroSerializer
 
@@ -233,7 +234,7 @@ def test_both_kinds_of_connection_refuse_by_themselves(cluster):
     topic, servers = cluster.create_topic("guarded"), cluster.bootstrap_servers
     credentials = ClientSecurity(servers, {"read_only": True}).credentials
     key, layout, _ = APIS["DeleteTopics"]
-    with closing(_requests.Client(servers, credentials=credentials)) as client:
+    with closing(requests.Client(servers, credentials=credentials)) as client:
         [(*_, message)] = client.connections.exchange([(-1, key, layout.high, b"")], 30)
     assert message == b"DeleteTopics is refused: the connection is read-only"
 

@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.background import BackgroundCluster, clusters
-from pabal.command.cli import main
+from pabal._cli.background import BackgroundCluster, clusters
+from pabal._cli.cli import main
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from support.clients_world import eventually
 from support.manual import read_page

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from command.produce_consume_test import run  # noqa: F401
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 # ruff: noqa: F811
 

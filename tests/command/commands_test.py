@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.kafka import KafkaBroker
 from support.manual import blocks, read_page, save
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture

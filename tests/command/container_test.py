@@ -18,9 +18,9 @@ import pytest
 import yaml
 
 import pabal
-from pabal.cluster.certificates import CertificateAuthority
-from pabal.command.cli import main
-from pabal.command.container.start import setup_from
+from pabal._cli.cli import main
+from pabal._cli.container.start import setup_from
+from pabal.cluster._certificates import CertificateAuthority
 from pabal.config import BROKER
 from pabal.errors import PabalError
 from support.clients_world import eventually
@@ -110,7 +110,7 @@ def test_without_variables_there_is_one_broker_at_localhost():
 
 
 def test_a_volume_of_apaches_image_is_preferred(monkeypatch, tmp_path):
-    monkeypatch.setattr("pabal.command.container.defaults._APACHE_FOLDERS", [str(tmp_path)])
+    monkeypatch.setattr("pabal._cli.container.defaults._APACHE_FOLDERS", [str(tmp_path)])
     assert properties_of({"KAFKA_LOG_DIRS": ""})["log.dirs"] == "/var/lib/kafka/data"
     (tmp_path / "meta.properties").touch()
     assert properties_of({})["log.dirs"] == str(tmp_path)
@@ -119,8 +119,8 @@ def test_a_volume_of_apaches_image_is_preferred(monkeypatch, tmp_path):
 @pytest.mark.parametrize("stored", [["second"], ["own"], ["first", "own"]])
 def test_data_in_another_usual_folder_is_not_passed_over(monkeypatch, tmp_path, stored):
     first, second, own = (str(tmp_path / name) for name in ("first", "second", "own"))
-    monkeypatch.setattr("pabal.command.container.defaults._APACHE_FOLDERS", [first, second])
-    monkeypatch.setattr("pabal.command.container.defaults._OWN_FOLDER", own)
+    monkeypatch.setattr("pabal._cli.container.defaults._APACHE_FOLDERS", [first, second])
+    monkeypatch.setattr("pabal._cli.container.defaults._OWN_FOLDER", own)
     monkeypatch.setattr("os.path.ismount", lambda folder: folder == first)
     for name in stored:
         (tmp_path / name).mkdir()

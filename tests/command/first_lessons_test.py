@@ -11,11 +11,11 @@ from IPython.lib.pretty import pretty
 
 import pabal
 from pabal import data_files, explore
-from pabal.cluster.autopsy import autopsy
-from pabal.command.cli import main
-from pabal.display import readable, text_width
-from pabal.tables.row import Row
-from pabal.tables.row_list import Rows
+from pabal._base.display import readable, text_width
+from pabal._cli.cli import main
+from pabal.cluster._autopsy import autopsy
+from pabal.tables._row import Row
+from pabal.tables._row_list import Rows
 
 
 @pytest.fixture

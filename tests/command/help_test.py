@@ -7,8 +7,8 @@ import sysconfig
 import pytest
 
 import pabal
-from pabal.command import cli, connection
-from pabal.command.examples import EXAMPLES
+from pabal._cli import cli, connection
+from pabal._cli.examples import EXAMPLES
 from pabal.errors import PabalError
 from support.manual import run_commands
 

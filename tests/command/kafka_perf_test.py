@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.kafka import KafkaReference
 
 PRODUCER = "org.apache.kafka.tools.ProducerPerformance"

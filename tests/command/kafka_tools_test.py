@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually
 
 Run = Callable[..., str]

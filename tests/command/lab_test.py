@@ -12,7 +12,7 @@ import nbformat
 import pytest
 from nbformat.sign import NotebookNotary
 
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 ROOT = Path(__file__).parents[2]
 NAMES = sorted(path.name for path in ROOT.glob("notebooks/*.ipynb"))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture(scope="module")

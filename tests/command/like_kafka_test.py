@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from pabal.command.background import BackgroundCluster, clusters
-from pabal.command.cli import main
+from pabal._cli.background import BackgroundCluster, clusters
+from pabal._cli.cli import main
 
 RELEASE = ["config", "get", "broker", "0", "pabal.like.kafka"]
 

@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal._base.properties import read_properties
-from pabal.cluster.process import ServerProcess, properties_text
-from pabal.command.cli import main
-from pabal.command.releases import LATEST, level_of_release
+from pabal._cli.cli import main
+from pabal._cli.releases import LATEST, level_of_release
+from pabal._protocol.properties import read_properties
+from pabal.cluster._process import ServerProcess, properties_text
 from support.clients_world import eventually
 from support.kafka import KafkaBroker
 

@@ -7,7 +7,7 @@ import json
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture(autouse=True)

@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 import pabal
+from pabal._cli.cli import main
+from pabal._cli.kafka.tool import is_true, settings_of
 from pabal._client.client_config import PRODUCER
-from pabal.command.cli import main
-from pabal.command.kafka.tool import is_true, settings_of
-from pabal.records import json_of_record
+from pabal._protocol.records import json_of_record
 
 Run = Callable[..., str]
 
@@ -383,9 +383,9 @@ def test_progress_is_shown_on_a_terminal(
     file.write_bytes(many)
     # Every update is due at once.
     script = (
-        "import sys, pabal.display, pabal.command.cli;"
-        "pabal.display._PROGRESS_DELAY = pabal.display._PROGRESS_INTERVAL = 0;"
-        "sys.exit(pabal.command.cli.main(sys.argv[1:]))"
+        "import sys, pabal.display, pabal._cli.cli;"
+        "pabal._base.display._PROGRESS_DELAY = pabal.display._PROGRESS_INTERVAL = 0;"
+        "sys.exit(pabal._cli.cli.main(sys.argv[1:]))"
     )
 
     def at_a_terminal(*words: str, out: Path | None) -> str:

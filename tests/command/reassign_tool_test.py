@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually
 
 PLAN = "--reassignment-json-file FILE"

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from pabal._base.real_time import is_true_by, monotonic
-from pabal._base.watchdog import start_time
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal._host.watchdog import start_time
 
 RUN = [sys.executable, "-m", "pabal", "run", "--"]
 CLIENT = """

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pabal.command import cli
+from pabal._cli import cli
 
 
 def test_the_nearest_command_is_suggested_once(capsys):

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal._health.findings import check_cluster
 from pabal.errors import PabalError, PreferredLeaderNotAvailableError
-from pabal.health.findings import check_cluster
 from support.clients_world import eventually
 from support.damage import flipped
 from support.kafka import FEW_PARTITIONS, KafkaNode

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from conformance.dump_log.cases import CASES, RECORDED, arguments_of, lay_out, transcript
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture(scope="module")

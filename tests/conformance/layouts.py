@@ -6,7 +6,7 @@ import struct
 import subprocess
 from pathlib import Path
 
-from pabal.cluster.process import properties_text, server_program
+from pabal.cluster._process import properties_text, server_program
 from support.batches import record_batch, unsigned_varint
 from support.server_processes import CLUSTER_ID, Server
 

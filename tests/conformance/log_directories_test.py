@@ -12,7 +12,7 @@ import pytest
 
 import pabal
 from conformance.answers import as_json, differing, keep, kept, normal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import eventually, read
 from support.kafka import KafkaReference
 from support.propagation import await_applied

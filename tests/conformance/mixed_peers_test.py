@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 import pabal
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from support.kafka import CLUSTER_ID, free_ports
 from support.port_forward import PortForward
 from support.server_processes import PATIENCE

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError
 from support.clients_world import eventually
 from support.kafka import KafkaNode, KafkaReference, free_ports

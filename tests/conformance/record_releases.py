@@ -19,7 +19,7 @@ from conformance.releases import (
     real_broker,
     release_answers,
 )
-from pabal.record_layouts import APIS
+from pabal._protocol.record_layouts import APIS
 from support.wire import Plain, Wire
 
 TABLE = Path(__file__).parents[2] / "cpp" / "schema" / "releases.table"

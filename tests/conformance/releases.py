@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 from conformance.answers import as_json
 from conformance.scripts import Script
+from pabal._protocol.record_layouts import APIS
 from pabal.config import BROKER, GROUP, TOPIC
-from pabal.record_layouts import APIS
 from passage.releases import Release
 from support.batches import record_batch
 from support.kafka import VERSION, KafkaNode, free_ports, with_listeners

@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 import pabal
+from pabal._testing.topics import _ACCEPTING, _TIMESTAMP_LIMITS
 from pabal.config import TOPIC
-from pabal.fixtures.topics import _ACCEPTING, _TIMESTAMP_LIMITS
 
 TOPIC_PLAN = Path(__file__).parents[2] / "cpp/links/topic_plan.cc"
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 import pytest
 
 import pabal
-from pabal._base.properties import read_properties
+from pabal._protocol.properties import read_properties
 from support.batches import record_batch
 from support.clients_world import eventually
 from support.dry_run import assert_agree, dry_run

@@ -24,7 +24,7 @@ import pabal
 from connect.databases import Mariadb, Postgres, Server
 from connect.samples import QUICK_BROKERS
 from connect.waiting import wait_for
-from pabal._base import watchdog
+from pabal._host import watchdog
 
 CHANGES = int(os.environ.get("PABAL_CAPTURE_CHANGES", "12000"))
 VICTIMS = ["worker", "database", "broker"] * min(5, 1 + CHANGES // 100_000)

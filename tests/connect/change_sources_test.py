@@ -16,7 +16,7 @@ import pabal
 from connect.databases import PASSWORD
 from connect.reading import ODD_NAME, ODD_TEXT, Reader, summary
 from pabal.connect import ConfigError, MysqlSource, PostgresSource, SqliteSource
-from pabal.connect.drivers import quoted
+from pabal.connect._drivers import quoted
 
 with_a_log = pytest.mark.parametrize("shop", ["postgres", "mariadb"], indirect=True)
 

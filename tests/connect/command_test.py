@@ -15,7 +15,7 @@ import pytest
 from connect.samples import Values, send, values_of
 from connect.shop_database import Shop
 from pabal import Cluster
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.connect import Connectors, Worker
 
 Run = Callable[..., str]

@@ -17,10 +17,10 @@ import pytest
 from connect.samples import Collect, Numbers, Values, records_of
 from pabal import Cluster, Security, connect
 from pabal.connect import ConfigError, ConnectorFailed, Worker, secret
-from pabal.connect.config.definition import configured
-from pabal.connect.config import catalog, fields
-from pabal.connect.config.files import read_files
-from pabal.connect.config.secrets import Secrets
+from pabal.connect._config.definition import configured
+from pabal.connect._config import catalog, fields
+from pabal.connect._config.files import read_files
+from pabal.connect._config.secrets import Secrets
 
 NUMBERS = {"class": "connect.samples:Numbers", "limit": 1}
 COLLECT = {"class": "connect.samples:Collect", "topics": "orders"}

@@ -62,8 +62,8 @@ def shop(postgres: Postgres, cluster: pabal.Cluster, tmp_path: Path) -> Iterator
 @pytest.fixture
 def quick_status(monkeypatch: pytest.MonkeyPatch) -> None:
     """Has tasks show what they wait for within a moment, instead of within seconds."""
-    monkeypatch.setattr("pabal.connect.tasks.task.REPORT_SECONDS", 0.2)
-    monkeypatch.setattr("pabal.connect.tasks.blocked_topics._BRIEF_SECONDS", 0)
+    monkeypatch.setattr("pabal.connect._tasks.task.REPORT_SECONDS", 0.2)
+    monkeypatch.setattr("pabal.connect._tasks.blocked_topics._BRIEF_SECONDS", 0)
 
 
 @pytest.fixture

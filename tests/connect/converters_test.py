@@ -13,7 +13,7 @@ from connect.databases import Postgres
 from connect.samples import Collect, Values, records_of, send, values_of
 from pabal import Cluster
 from pabal.connect import ConnectorFailed, PostgresSink, Worker
-from pabal.connect.config.definition import configured
+from pabal.connect._config.definition import configured
 from pabal.schemas import AvroDeserializer
 
 

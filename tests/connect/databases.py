@@ -23,7 +23,8 @@ import psycopg
 import pymysql
 from typing_extensions import Self
 
-from pabal._base import real_time, watchdog
+from pabal._base import real_time
+from pabal._host import watchdog
 
 PASSWORD = "open-sesame"
 START_TIMEOUT = 120  # Seconds.

@@ -16,9 +16,9 @@ from connect.databases import PASSWORD, Mariadb, Postgres
 from connect.reading import ODD_NAME, Reader, Sent
 from ecosystem import kafka_connect
 from pabal.connect import ConfigError
-from pabal.connect.config.definition import configured
-from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.sources.debezium.options import Options
+from pabal.connect._config.definition import configured
+from pabal.connect._config.kafka_config import KafkaConnectConfig
+from pabal.connect._sources.debezium.options import Options
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 STRING = "org.apache.kafka.connect.storage.StringConverter"

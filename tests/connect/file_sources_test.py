@@ -336,7 +336,7 @@ def poller(source):
 
 @pytest.fixture
 def settled(monkeypatch):
-    monkeypatch.setattr("pabal.connect.sources.text_files._SETTLE_SECONDS", 0)
+    monkeypatch.setattr("pabal.connect._sources.text_files._SETTLE_SECONDS", 0)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])

@@ -11,15 +11,15 @@ from typing import Any
 import pytest
 
 from pabal import Cluster
+from pabal.admin._internal_topics.clients import Clients
 from pabal.connect import ConnectRecord, Rejected
-from pabal.connect.converters import Encoder
-from pabal.internal_topics.clients import Clients
+from pabal.connect._converters import Encoder
 from pabal.registry_client import RegistryClient
-from pabal.rows.decoding import decode
-from pabal.rows.json_values import from_json
-from pabal.rows.topic_types import describe
-from pabal.rows.translation import Translator
 from pabal.schemas import AvroDeserializer, AvroSerializer
+from pabal.tables._rows.decoding import decode
+from pabal.tables._rows.json_values import from_json
+from pabal.tables._rows.topic_types import describe
+from pabal.tables._rows.translation import Translator
 
 # For each type, an ordinary value and then awkward ones.
 VALUES: dict[str, list[Any]] = {

@@ -13,7 +13,7 @@ from connect.databases import Postgres
 from connect.reading import TIMEOUT, Reader
 from pabal._base.real_time import monotonic
 from pabal.connect import PostgresSource, SourceRecord
-from pabal.connect.source_items import Gathered
+from pabal.connect._source_items import Gathered
 
 TABLES = """
     create table orders (id int primary key, item text);

@@ -8,7 +8,7 @@ import pytest
 
 from connect.reading import Reader
 from pabal.connect import ConfigError, LinesSource
-from pabal.connect.config.definition import configured
+from pabal.connect._config.definition import configured
 
 
 @pytest.fixture

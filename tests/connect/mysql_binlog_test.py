@@ -12,11 +12,11 @@ from uuid import UUID
 
 import zstandard
 
-from pabal.connect.sources.mysql import binlog, transactions
-from pabal.connect.sources.mysql.gtids import MysqlPosition
-from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
-from pabal.connect.sources.mysql.values import Reader
-from pabal.connect.sources.rows import Table, Transaction
+from pabal.connect._sources.mysql import binlog, transactions
+from pabal.connect._sources.mysql.gtids import MysqlPosition
+from pabal.connect._sources.mysql.table_map import Dialect, TableMap, table_name
+from pabal.connect._sources.mysql.values import Reader
+from pabal.connect._sources.rows import Table, Transaction
 
 EVENTS = list(map(bytes.fromhex, Path(__file__).with_name("mysql_binlog.hex").read_text().split()))
 SERVER, OTHER = "1fb216c7-0049-11f2-895c-02fc00000001", "00000000-0000-0000-0000-00000000000a"

@@ -16,9 +16,9 @@ from connect.databases import PASSWORD, Mariadb, Mysql
 from connect.reading import Reader, summary
 from connect.samples import records_of
 from pabal.connect import ConfigError, ConnectorFailed, MysqlSource
-from pabal.connect.sources.copier import Copier
-from pabal.connect.sources.mysql.binlog import Statement
-from pabal.connect.sources.mysql.statements import Effect
+from pabal.connect._sources.copier import Copier
+from pabal.connect._sources.mysql.binlog import Statement
+from pabal.connect._sources.mysql.statements import Effect
 
 PLAIN = "(id int primary key, v int)"
 PARTS = (

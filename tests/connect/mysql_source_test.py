@@ -14,8 +14,8 @@ import pytest
 from connect.databases import PASSWORD, Mariadb, Mysql
 from connect.reading import Reader, summary
 from pabal.connect import ConfigError, MysqlSource
-from pabal.connect.drivers.mysql import connect, parse_dsn
-from pabal.connect.sources.mysql import transactions
+from pabal.connect._drivers.mysql import connect, parse_dsn
+from pabal.connect._sources.mysql import transactions
 
 ORDERS = "create table orders (id int primary key, item longtext)"
 UUID = "123e4567-e89b-12d3-a456-426655440000"

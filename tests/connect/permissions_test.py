@@ -12,7 +12,7 @@ import pytest
 from connect.rest_test import CONFIG, Client
 from pabal import Cluster
 from pabal.connect import ConnectorFailed
-from pabal.connect.config.files import read_files
+from pabal.connect._config.files import read_files
 
 PUT = "PUT /connectors/one/config"
 
@@ -110,7 +110,7 @@ def test_rest_loads_only_allowed_code(
     (tmp_path / "till.py").write_text("from copy import copy\ndef keep(record): return record")
     monkeypatch.syspath_prepend(tmp_path)
     rest = Client(cluster.worker(data_folders=[tmp_path]))
-    for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect.config.fields:imported"):
+    for name in ("till:keep", "copy:copy", "pytest:fail", "pabal.connect._config.fields:imported"):
         assert "plugin_modules" in rest(PUT, {**CONFIG, "transforms": [name]}, 400)["message"]
     rest("GET /connector-plugins/till:keep/config", status=404)
     assert "till" not in sys.modules

@@ -13,14 +13,14 @@ import pytest
 
 from connect.samples import Collect, Values
 from pabal import Cluster
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal._http.client import AccessError, HttpClient
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 from pabal.connect import ConfigError, ConnectorFailed, Worker
-from pabal.connect.config.files import read_files
-from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.config.options import take_options
-from pabal.connect.config.worker_properties import rest_settings
-from pabal.http.client import AccessError, HttpClient
+from pabal.connect._config.files import read_files
+from pabal.connect._config.kafka_config import KafkaConnectConfig
+from pabal.connect._config.options import take_options
+from pabal.connect._config.worker_properties import rest_settings
 
 BASIC = "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension"
 

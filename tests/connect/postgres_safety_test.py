@@ -11,7 +11,7 @@ from connect.databases import PASSWORD
 from connect.reading import Reader
 from connect.waiting import wait_for
 from pabal.connect import ConfigError, PostgresSource
-from pabal.connect.drivers.postgres import connect
+from pabal.connect._drivers.postgres import connect
 
 PARTS = "create table u (id int, day int) partition by list (day);"
 
@@ -127,8 +127,8 @@ def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
 )
 @pytest.mark.usefixtures("quick_status")
 def test_a_server_that_does_not_answer_is_named(shop, monkeypatch, backend, awaited):
-    monkeypatch.setattr("pabal.connect.tasks.task._STALL_SECONDS", 1)
-    monkeypatch.setattr("pabal.connect.sources.postgres.source._QUIET_WAIT", 0.2)
+    monkeypatch.setattr("pabal.connect._tasks.task._STALL_SECONDS", 1)
+    monkeypatch.setattr("pabal.connect._sources.postgres.source._QUIET_WAIT", 0.2)
     shop.start()
     (pid,) = shop.run(
         f"select pid from pg_stat_activity where datname = '{shop.name}' "

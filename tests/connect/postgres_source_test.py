@@ -16,7 +16,7 @@ from connect.samples import values_of
 from connect.waiting import wait_for
 from pabal._base.real_time import is_true_by, monotonic
 from pabal.connect import ConfigError, PostgresSource
-from pabal.connect.sources.postgres import snapshot
+from pabal.connect._sources.postgres import snapshot
 from pabal.schemas import AvroDeserializer
 
 ORDERS = "create table orders (id int primary key, item text); insert into orders values (1, 'tea')"
@@ -382,7 +382,7 @@ def test_a_copy_that_is_cut_short_fails_and_is_repeated(
 ) -> None:
     if not calls_libpq:
         monkeypatch.setattr(
-            "pabal.connect.sources.postgres.connection._libpq_functions", lambda: None
+            "pabal.connect._sources.postgres.connection._libpq_functions", lambda: None
         )
     # More than the buffers of a socket hold.
     database.execute("insert into orders select generate_series(2, 300), repeat('x', 200000)")

@@ -8,8 +8,8 @@ import pytest
 
 from connect.samples import records_of
 from pabal.connect import ConfigError, Offset
-from pabal.connect.repair.snapshot_diff import Comparison
-from pabal.connect.tasks.pipeline import Converted
+from pabal.connect._repair.snapshot_diff import Comparison
+from pabal.connect._tasks.pipeline import Converted
 
 ROWS = "insert into {0} values (1, 1), (2, 2), (3, 3)"
 PLAIN = "create table {0} (id int primary key, n int);" + ROWS

@@ -10,7 +10,7 @@ import pytest
 
 from connect.reading import ODD_NAME, ODD_TEXT
 from pabal._core import pgoutput_row
-from pabal.connect.sources.rows import CopyLines, JsonObject, Row, keys_and_values, to_json
+from pabal.connect._sources.rows import CopyLines, JsonObject, Row, keys_and_values, to_json
 
 ESCAPES = str.maketrans({a: f"\\{b}" for a, b in zip("\b\f\n\r\t\v\\", "bfnrtv\\", strict=True)})
 

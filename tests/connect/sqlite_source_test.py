@@ -15,7 +15,7 @@ from connect.reading import Reader, summary
 from connect.samples import values_of
 from pabal import Cluster
 from pabal.connect import ConfigError, ConnectorFailed, SqliteSink, SqliteSource, Worker
-from pabal.connect.sources.sqlite import idle_periods
+from pabal.connect._sources.sqlite import idle_periods
 
 
 @pytest.fixture

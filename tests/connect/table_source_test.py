@@ -15,8 +15,8 @@ import pytest
 from connect.databases import PASSWORD, Postgres
 from connect.reading import ODD_NAME, Reader
 from pabal.connect import ConfigError, TableSource
-from pabal.connect.drivers import quoted
-from pabal.connect.sources import table
+from pabal.connect._drivers import quoted
+from pabal.connect._sources import table
 
 NAME = quoted(ODD_NAME)
 

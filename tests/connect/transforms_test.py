@@ -12,13 +12,13 @@ import pytest
 from connect.databases import Postgres
 from connect.samples import Collect, Values, send, values_of
 from pabal import Cluster
+from pabal.admin._internal_topics.clients import Clients
 from pabal.connect import ConfigError, ConnectRecord, Rejected, Worker
-from pabal.connect.config.definition import configured
-from pabal.connect.config.kafka_transforms import from_table
-from pabal.internal_topics.clients import Clients
-from pabal.rows.changes import Change
-from pabal.rows.decoding import decode
-from pabal.rows.topic_types import describe
+from pabal.connect._config.definition import configured
+from pabal.connect._config.kafka_transforms import from_table
+from pabal.tables._rows.changes import Change
+from pabal.tables._rows.decoding import decode
+from pabal.tables._rows.topic_types import describe
 
 TYPES = {"id": "int32", "price": "decimal(4,2)", "photo": "bytes"}
 HEADERS = [("op", b"update"), ("columns", json.dumps(TYPES).encode()), ("trace", b"1")]

@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.connect import ConfigError, ConnectorFailed, Connectors, Verification, Worker
-from pabal.connect.verify import checksums, comparing, scans, table_check
-from pabal.connect.verify.scans import Scanner
+from pabal.connect._verify import checksums, comparing, scans, table_check
+from pabal.connect._verify.scans import Scanner
 
 pytest.importorskip("psycopg")
 

@@ -8,7 +8,7 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect, sync_playwright
 
 import pabal
-from pabal.command.console_demo import airport
+from pabal._cli.console_demo import airport
 from support.clients_world import eventually
 from support.kafka import free_ports
 from support.propagation import await_applied_at

@@ -12,10 +12,10 @@ from urllib.request import ProxyHandler, Request, build_opener
 import pytest
 
 from console.viewer import Viewer, rows_of
-from pabal.command import demo
-from pabal.command.cli import main
-from pabal.command.console_demo import airport
-from pabal.console.browser import open_in_browser
+from pabal._cli import demo
+from pabal._cli.cli import main
+from pabal._cli.console_demo import airport
+from pabal._console.browser import open_in_browser
 from pabal.errors import PabalError
 
 
@@ -81,7 +81,7 @@ def test_no_browser_gets_the_terminal(tmp_path, monkeypatch):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TERM", "xterm")
-    monkeypatch.setattr("pabal.console.browser._PATIENCE", 30)
+    monkeypatch.setattr("pabal._console.browser._PATIENCE", 30)
     assert not open_in_browser("about:blank")
     assert not seen.exists()
 

@@ -12,8 +12,8 @@ import pytest
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
 from pabal import explore
-from pabal.command.cli import main
-from pabal.console.page_request import Screen, address
+from pabal._cli.cli import main
+from pabal._console.page_request import Screen, address
 from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroDeserializer, AvroSerializer
 from pabal.serializers import integer_serializer, long_serializer

@@ -7,9 +7,9 @@ import pytest
 
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
-from pabal.console.actions.groups import group_address
-from pabal.console.markup.charts import lines
-from pabal.console.page_request import address
+from pabal._console.actions.groups import group_address
+from pabal._console.markup.charts import lines
+from pabal._console.page_request import address
 
 ODD = "a/b?<i>#%2F ü"
 

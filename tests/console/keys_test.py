@@ -6,8 +6,8 @@ import pytest
 
 from console.viewer import Viewer, rows_of, text_of
 from pabal import explore
-from pabal.console.readings import key_sample
-from pabal.console.readings.key_statistics import explain
+from pabal._console.readings import key_sample
+from pabal._console.readings.key_statistics import explain
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 

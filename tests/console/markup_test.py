@@ -1,9 +1,9 @@
 """Elements and tables."""
 
 from console.viewer import rows_of, text_of
-from pabal.console.markup.elements import html_of, tag
-from pabal.console.markup.tables import Column, table
-from pabal.console.page_request import Visit, address
+from pabal._console.markup.elements import html_of, tag
+from pabal._console.markup.tables import Column, table
+from pabal._console.page_request import Visit, address
 
 COLUMNS = [
     Column("Name", lambda row: f"n{row}"),

@@ -7,11 +7,11 @@ import pytest
 import pabal
 from console.viewer import Viewer, text_of, with_class
 from pabal._base import real_time
-from pabal.console.markup.elements import tag
-from pabal.console.pages.picture import picture
-from pabal.console.readings.changes import Changes, differences
-from pabal.descriptions import BrokerNode, PartitionState, Reassignment, TopicDescription
-from pabal.health.layout import Layout
+from pabal._console.markup.elements import tag
+from pabal._console.pages.picture import picture
+from pabal._console.readings.changes import Changes, differences
+from pabal._health.layout import Layout
+from pabal._protocol.descriptions import BrokerNode, PartitionState, Reassignment, TopicDescription
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from console.services_test import Quiet
-from pabal.console.actions import ACTIONS
+from pabal._console.actions import ACTIONS
 
 SETTING = {"kind": "topic", "owner": "orders", "name": "retention.ms", "back": "#/"}
 OF_DATA = [

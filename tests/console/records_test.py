@@ -9,8 +9,8 @@ import pytest
 
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of, with_class
-from pabal.command.cli import main
-from pabal.console.page_request import address
+from pabal._cli.cli import main
+from pabal._console.page_request import address
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 from pabal.search import Search
@@ -102,7 +102,7 @@ def test_a_search_ends_with_its_page(viewer, send, monkeypatch):
 
     monkeypatch.setattr(Search, "_publish", noting)
     viewer.page(address(*RECORDS, order="live"), until="Waiting for new records")
-    monkeypatch.setattr("pabal.console.watch._UNWATCHED_SECONDS", 0)
+    monkeypatch.setattr("pabal._console.watch._UNWATCHED_SECONDS", 0)
     assert has_ended.wait(30)
 
 
@@ -248,7 +248,7 @@ def test_an_export_has_the_matches_of_all_pages(viewer, send):
 
 
 def test_an_export_says_what_it_lacks(viewer, send, monkeypatch):
-    monkeypatch.setattr("pabal.console.readings.searches._EXPORT_COUNT", 60)
+    monkeypatch.setattr("pabal._console.readings.searches._EXPORT_COUNT", 60)
     for number in range(61):
         sent = send(str(number))
     sent.result()

@@ -15,10 +15,10 @@ import pytest
 
 import pabal
 from console.viewer import Viewer, text_of
-from pabal.console import watch
-from pabal.console.actions import ACTIONS
-from pabal.console.page_request import Visit
-from pabal.console.pages import ROUTES
+from pabal._console import watch
+from pabal._console.actions import ACTIONS
+from pabal._console.page_request import Visit
+from pabal._console.pages import ROUTES
 
 PAGE = {"address": "#/", "version": ""}
 
@@ -66,7 +66,7 @@ def test_a_page_is_sent_only_if_it_has_changed(cluster):
 
 def test_the_browser_is_opened_with_a_code_for_one_use(cluster, monkeypatch):
     opened = []
-    monkeypatch.setattr("pabal.console.console.open_in_browser", opened.append)
+    monkeypatch.setattr("pabal._console.console.open_in_browser", opened.append)
     console = cluster.console()
     console.open()
     token = bearer(console).split()[1]
@@ -200,7 +200,7 @@ def test_closing_does_not_wait_for_a_reading_that_it_cannot_end(viewer, monkeypa
 
 
 def test_an_address_that_others_can_reach_gets_a_warning(cluster, caplog, monkeypatch):
-    monkeypatch.setattr("pabal.console.server.is_loopback", lambda host: False)
+    monkeypatch.setattr("pabal._console.server.is_loopback", lambda host: False)
     with caplog.at_level(logging.WARNING):
         cluster.console()
     assert "has no TLS" in caplog.text

@@ -6,9 +6,9 @@ import pytest
 
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of
+from pabal._health.findings import check_cluster
+from pabal._http.server import HttpError, HttpServer, Route
 from pabal.connect import ConfigError, Sink
-from pabal.health.findings import check_cluster
-from pabal.http.server import HttpError, HttpServer, Route
 from pabal.registry_client import RegistryClient
 from pabal.streams import col
 

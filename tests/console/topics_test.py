@@ -4,10 +4,10 @@ import pytest
 
 import pabal
 from console.viewer import RefusedError, Viewer, rows_of, text_of
-from pabal.console.pages.settings import readable
-from pabal.console.pages.topic_parts import state_of
-from pabal.descriptions import PartitionState, Reassignment, TopicPartition
-from pabal.health.layout import Layout
+from pabal._console.pages.settings import readable
+from pabal._console.pages.topic_parts import state_of
+from pabal._health.layout import Layout
+from pabal._protocol.descriptions import PartitionState, Reassignment, TopicPartition
 
 
 def settings_of(tree):

@@ -13,7 +13,7 @@ import pytest
 import pabal
 from conformance.console.tools import pabals_tool
 from ecosystem.programs import kafka_streams_command
-from pabal._base import watchdog
+from pabal._host import watchdog
 from support.clients_world import eventually
 from support.kafka import KafkaReference
 

@@ -13,8 +13,8 @@ from typing import Any
 
 from typing_extensions import Self
 
-from pabal._base import watchdog
 from pabal._base.real_time import attempts, monotonic
+from pabal._host import watchdog
 from support.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 
 TIMEOUT = 200  # Seconds.

@@ -12,8 +12,8 @@ import polars as pl
 import pytest
 
 from pabal import _core, explore
-from pabal.explore.advising.chart import timeline
-from pabal.explore.advising.model import Goal, Model
+from pabal.explore._advising.chart import timeline
+from pabal.explore._advising.model import Goal, Model
 
 SEEDS = [*range(12), *(pytest.param(n, marks=pytest.mark.exhaustive) for n in range(12, 100))]
 COUNTS = [1, 2, 5, 12, 97]
@@ -102,7 +102,7 @@ def test_options_equal_a_plain_queue(seed: int) -> None:
 def test_the_peak_and_the_chart_equal_a_plain_queue(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.explore.advising.model._SEARCHED_AT_ONCE", 7)
+    monkeypatch.setattr("pabal.explore._advising.model._SEARCHED_AT_ONCE", 7)
     chance = random.Random(seed)
     times = np.array([row["ms"] for row in traffic(chance)])
     hashes = np.array([chance.choice([2**32 - 1, chance.getrandbits(32)]) for _ in times], "uint32")

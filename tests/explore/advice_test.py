@@ -14,8 +14,8 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.explore.advising import replay
-from pabal.partitioning import topic_sample
+from pabal._partitioning import topic_sample
+from pabal.explore._advising import replay
 
 START = datetime(2026, 1, 1, tzinfo=timezone.utc)
 ORDERS = pl.DataFrame(

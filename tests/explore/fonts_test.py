@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 
 import pabal
 from pabal import explore
-from pabal.display import text_table, text_width
+from pabal._base.display import text_table, text_width
 
 KEYS = ["서울", "부산", "$Zoë$"]
 

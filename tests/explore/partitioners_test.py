@@ -19,14 +19,14 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.partitioning.key_counts import tally
+from pabal._client.settings import PartitionerName
+from pabal._partitioning.key_counts import tally
 from pabal.serializers import (
     double_serializer,
     json_serializer,
     long_serializer,
     string_serializer,
 )
-from pabal.settings import PartitionerName
 from support.kafka import KafkaReference
 
 PARTITIONS = 7

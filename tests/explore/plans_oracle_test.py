@@ -14,7 +14,7 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.partitioning import members
+from pabal._partitioning import members
 from pabal.schemas import AvroSerializer
 from pabal.serializers import long_serializer
 

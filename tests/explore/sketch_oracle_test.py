@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 from pabal import explore
-from pabal.settings import PartitionerName
+from pabal._client.settings import PartitionerName
 from support.seed import SEED
 
 KEYS = ["", "ann", "bob", "cy", "서울", "부산", *map(str, range(20))]

@@ -2,7 +2,7 @@
 
 import doctest
 
-from pabal.faults import Application
+from pabal.cluster._faults import Application
 
 
 def test_the_example_passes(pabal_cluster, pabal_application):

@@ -33,7 +33,7 @@ def test_the_time_of_a_fault_begins_with_its_first_hit(cluster):
 
 
 def test_a_crashing_leader_loses_what_it_has_acknowledged_alone(three, monkeypatch):
-    monkeypatch.setattr("pabal.faults.on_coordinators._CUT_OFF_SECONDS", 3600)
+    monkeypatch.setattr("pabal.cluster._faults.on_coordinators._CUT_OFF_SECONDS", 3600)
     orders = three.topic("orders")
     orders.write(["tea"], partition=0)
     with three.producer(acks=1, enable_idempotence=False) as producer:

@@ -8,10 +8,10 @@ import sys
 import pytest
 
 import pabal
-from pabal.cluster.cluster import parts_of
-from pabal.cluster.process import server_program
-from pabal.command.cli import main
-from pabal.command.fault_socket import serving_faults
+from pabal._cli.cli import main
+from pabal._cli.fault_socket import serving_faults
+from pabal.cluster._cluster import parts_of
+from pabal.cluster._process import server_program
 
 
 @pytest.fixture

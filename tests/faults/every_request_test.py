@@ -12,7 +12,7 @@ import pytest
 from kio.schema.errors import ErrorCode
 
 import pabal
-from pabal.faults.catalog import REQUESTS, error_of
+from pabal.cluster._faults.catalog import REQUESTS, error_of
 from support.batches import record_batch
 from support.messages import API_NAMES, layouts
 from support.wire import Wire, alternatives, type_hints

@@ -7,7 +7,7 @@ import pytest
 import pabal
 from console.viewer import Viewer
 from health.inspection import findings
-from pabal.cluster.broker import Isolation
+from pabal.cluster._broker import Isolation
 
 SYNCED = {"flush.messages": 1}
 

@@ -10,7 +10,7 @@ import pytest
 import pabal
 from faults.raw_requests import batches, ends, produce, wire_to
 from pabal import errors
-from pabal.faults import NeverFiredError
+from pabal.cluster._faults import NeverFiredError
 from support.wire import Closed
 
 

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from pabal.faults.requests import TracedRequest
-from pabal.faults.roles import Activity, roles_of
+from pabal.cluster._faults.requests import TracedRequest
+from pabal.cluster._faults.roles import Activity, roles_of
 
 
 def requests_of(story, run):

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from pabal.faults import scenarios
-from pabal.faults.scenarios import Mishap
-from pabal.faults.search import default_rounds, plans, search
-from pabal.faults.steps import step
-from pabal.fixtures import failure_pages, fault_leftovers, fault_verdict
+from pabal._testing import failure_pages, fault_leftovers, fault_verdict
+from pabal.cluster._faults import scenarios
+from pabal.cluster._faults.scenarios import Mishap
+from pabal.cluster._faults.search import default_rounds, plans, search
+from pabal.cluster._faults.steps import step
 
 pytest_plugins = ["pytester"]
 
@@ -226,7 +226,7 @@ def test_a_round_that_hangs_fails(run, monkeypatch):
         def test_it(pabal_cluster, monkeypatch):
             publish(pabal_cluster, "orders", idempotent=True)
             if pabal_cluster.faults():
-                monkeypatch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
+                monkeypatch.setattr("pabal._testing.fault_runs.monotonic", lambda: math.inf)
                 threading.Event().wait()
         """)
     result.assert_outcomes(failed=1)
@@ -993,7 +993,7 @@ def test_a_brief_search_holds_slow_input_back_only_briefly(run, monkeypatch, rou
 
 @pytest.mark.slow
 def test_the_advice_for_a_second_instance_that_never_joins_removes_its_line(run, monkeypatch):
-    monkeypatch.setattr("pabal.faults.second_instance._STARTING_SECONDS", 0.1)
+    monkeypatch.setattr("pabal.cluster._faults.second_instance._STARTING_SECONDS", 0.1)
     source = """
         import sys
 

@@ -1,8 +1,8 @@
 """The lines under "What happened" lead to the cause."""
 
 from pabal import errors
-from pabal.faults.requests import TracedRequest
-from pabal.faults.story import story_of
+from pabal.cluster._faults.requests import TracedRequest
+from pabal.cluster._faults.story import story_of
 
 
 def story(*rows):

@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from pabal.faults import scenarios
-from pabal.faults.scenarios import Mishap
-from pabal.fixtures import fault_verdict
-from pabal.fixtures.fault_errors import Evidence
-from pabal.fixtures.fault_runs import Run
-from pabal.fixtures.fault_stops import is_impatient
+from pabal._testing import fault_verdict
+from pabal._testing.fault_errors import Evidence
+from pabal._testing.fault_runs import Run
+from pabal._testing.fault_stops import is_impatient
+from pabal.cluster._faults import scenarios
+from pabal.cluster._faults.scenarios import Mishap
 
 pytest_plugins = ["pytester"]
 
@@ -143,13 +143,13 @@ def test_a_leader_that_cannot_crash_is_named(search: Search) -> None:
 def test_a_hanging_round_is_interrupted_until_it_ends(
     search: Search, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.fixtures.interruption._AGAIN_SECONDS", 0.5)
+    monkeypatch.setattr("pabal._testing.interruption._AGAIN_SECONDS", 0.5)
     source = """
         @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster, monkeypatch):
             if not send(pabal_cluster):
                 try:
-                    monkeypatch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
+                    monkeypatch.setattr("pabal._testing.fault_runs.monotonic", lambda: math.inf)
                     threading.Event().wait()
                 finally:
                     threading.Event().wait()  # As close() of a client that hangs.

@@ -12,7 +12,7 @@ import pytest
 
 import pabal
 from pabal import _core
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.data_files import CorruptFileError, read_batches
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")

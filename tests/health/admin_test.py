@@ -5,8 +5,8 @@ import pytest
 import pabal
 from health.inspection import WAIT, findings, groups_of, write_transactions
 from pabal import errors
-from pabal.health.layout import read_layout
-from pabal.health.transactions import read_transactions
+from pabal._health.layout import read_layout
+from pabal._health.transactions import read_transactions
 from support.clients_world import eventually
 
 

@@ -10,15 +10,15 @@ import pytest
 import pabal
 from health.inspection import WAIT, findings, groups_of, layout_of
 from pabal import errors
-from pabal._requests.transactions import describe_each
-from pabal.command.cli import main
-from pabal.descriptions import LogDir, Reassignment
-from pabal.health.disks import Disks, read_disks
-from pabal.health.findings import findings_of
-from pabal.health.groups import read_groups
-from pabal.health.layout import read_layout
-from pabal.health.offsets import read_offsets
-from pabal.health.transactions import read_transactions
+from pabal._cli.cli import main
+from pabal._client.requests.transactions import describe_each
+from pabal._health.disks import Disks, read_disks
+from pabal._health.findings import findings_of
+from pabal._health.groups import read_groups
+from pabal._health.layout import read_layout
+from pabal._health.offsets import read_offsets
+from pabal._health.transactions import read_transactions
+from pabal._protocol.descriptions import LogDir, Reassignment
 from support.clients_world import eventually
 
 GIB = 1 << 30
@@ -261,7 +261,7 @@ def test_an_offset_beyond_the_end_is_reported(admin):
 
 def test_ages_that_were_not_read_yet_are_unchecked(cluster, admin, monkeypatch):
     cluster.topic("orders").config["retention.ms"] = "7d"
-    monkeypatch.setattr("pabal._requests.counting._MARKS_AT_FIRST", 1)
+    monkeypatch.setattr("pabal._client.requests.counting._MARKS_AT_FIRST", 1)
     send_old(cluster, 160)
     with cluster.producer() as producer:
         producer.send_many("orders", [b"tea"] * 2, partition=1)
@@ -283,7 +283,7 @@ def test_a_hanging_transaction_is_not_taken_for_the_next_one_of_its_producer(
         results = describe_each(client, listed)
         return results.map(lambda one: replace(one, partitions=(("orders", 0),)))
 
-    monkeypatch.setattr("pabal.health.transactions.describe_each", forgetting)
+    monkeypatch.setattr("pabal._health.transactions.describe_each", forgetting)
     with cluster.producer(transactional_id="till") as producer, producer.transaction():
         producer.send("orders", b"tea", partition=0).result()
         producer.send("orders", b"tea", partition=1, timestamp=1000).result()
@@ -293,7 +293,7 @@ def test_a_hanging_transaction_is_not_taken_for_the_next_one_of_its_producer(
 
 
 def test_the_kept_files_of_a_deleted_topic_fail_no_strict_check(capsys, monkeypatch):
-    monkeypatch.setattr("pabal.health.findings._if_full", lambda *_: [])  # This machine's disk.
+    monkeypatch.setattr("pabal._health.findings._if_full", lambda *_: [])  # This machine's disk.
     with pabal.Cluster(config={"pabal.deleted.topics.retention.ms": 3_600_000}) as cluster:
         orders = cluster.create_topic("orders")
         orders.write(["tea"])

@@ -6,10 +6,10 @@ import pytest
 
 import pabal
 from health.inspection import WAIT, groups_of, lag_of, write_transactions
-from pabal.health.groups import read_groups
-from pabal.health.history import LagHistory
-from pabal.health.lag import Lag
-from pabal.health.layout import read_layout
+from pabal._health.groups import read_groups
+from pabal._health.history import LagHistory
+from pabal._health.lag import Lag
+from pabal._health.layout import read_layout
 from support.clients_world import eventually
 from support.streams_member import StreamsMember, counting
 from support.wire import Wire

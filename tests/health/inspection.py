@@ -1,8 +1,8 @@
 """Short ways to read a cluster, and to fill it."""
 
-from pabal.health.findings import check_cluster
-from pabal.health.groups import read_groups
-from pabal.health.layout import read_layout
+from pabal._health.findings import check_cluster
+from pabal._health.groups import read_groups
+from pabal._health.layout import read_layout
 
 WAIT = 20
 

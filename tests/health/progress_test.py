@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from health.inspection import WAIT, findings, layout_of
-from pabal.health.groups import read_groups
-from pabal.health.progress import of_progress
+from pabal._health.groups import read_groups
+from pabal._health.progress import of_progress
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def play(cluster, admin, member, monkeypatch):
     def play(committed, backlog=0):
         start, groups, found = cluster.clock.timestamp() // 1000 - 120, None, []
         clock = SimpleNamespace(since_1970=lambda: start + second)
-        monkeypatch.setattr("pabal.health.groups.real_time", clock)
+        monkeypatch.setattr("pabal._health.groups.real_time", clock)
         with cluster.producer(linger_ms=0) as producer:
             for second in range(10, 130, 10):
                 seconds = range(second - 10 or -backlog, second)

@@ -6,10 +6,10 @@ from copy import deepcopy
 import pytest
 
 import pabal
-from pabal.command.cli import main
-from pabal.descriptions import ConfigEntry
-from pabal.health.replacement.plan import obstacles_in, order_of
-from pabal.health.replacement.survey import read_survey
+from pabal._cli.cli import main
+from pabal._health.replacement.plan import obstacles_in, order_of
+from pabal._health.replacement.survey import read_survey
+from pabal._protocol.descriptions import ConfigEntry
 from support.clients_world import eventually
 
 FILE = {

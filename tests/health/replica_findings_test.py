@@ -4,7 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from pabal.descriptions import (
+from pabal._health.disks import Disks
+from pabal._health.findings import findings_of
+from pabal._health.layout import Layout
+from pabal._protocol.descriptions import (
     BrokerNode,
     DamagedRange,
     LogDir,
@@ -13,9 +16,6 @@ from pabal.descriptions import (
     TopicDescription,
     TopicPartition,
 )
-from pabal.health.disks import Disks
-from pabal.health.findings import findings_of
-from pabal.health.layout import Layout
 
 WHOLE = ReplicaLog(0, 100, 100, 3)
 SHORT = ReplicaLog(0, 15, 15, 2)

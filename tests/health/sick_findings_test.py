@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pabal
 from health.inspection import layout_of
-from pabal.descriptions import TopicPartition
-from pabal.health.replica_findings import of_leaderless
+from pabal._health.replica_findings import of_leaderless
+from pabal._protocol.descriptions import TopicPartition
 
 
 def test_an_outdated_view_advises_no_unclean_election() -> None:

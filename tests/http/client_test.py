@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from pabal.http.client import HttpClient
+from pabal._http.client import HttpClient
 
 
 @contextmanager

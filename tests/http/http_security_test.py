@@ -17,14 +17,14 @@ from typing import Any
 
 import pytest
 
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
-from pabal.http import server as server_module
-from pabal.http.client import AccessError, HttpClient
-from pabal.http.logins import basic_header
-from pabal.http.monitoring import monitoring_server
-from pabal.http.properties import server_settings
-from pabal.http.server import HttpError, HttpServer, Response, Route
-from pabal.http.settings import checked, of_server
+from pabal._http import server as server_module
+from pabal._http.client import AccessError, HttpClient
+from pabal._http.logins import basic_header
+from pabal._http.monitoring import monitoring_server
+from pabal._http.properties import server_settings
+from pabal._http.server import HttpError, HttpServer, Response, Route
+from pabal._http.settings import checked, of_server
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 
 Serve = Callable[..., HttpServer]
 

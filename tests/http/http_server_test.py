@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pabal.http.server import HttpServer, Response, Route
+from pabal._http.server import HttpServer, Response, Route
 
 ROUTES = [
     Route("GET", "/names/{name}", lambda request, name: [name, request.flag("loud")]),

@@ -12,10 +12,10 @@ import pytest
 import pabal
 from connect.samples import QUICK_BROKERS, Collect
 from pabal import errors
+from pabal.admin._internal_topics import table as tables
+from pabal.admin._internal_topics.clients import Clients
+from pabal.admin._internal_topics.table import Table, Values, Writes, latest_values
 from pabal.connect import ConnectRecord, Rejected
-from pabal.internal_topics import table as tables
-from pabal.internal_topics.clients import Clients
-from pabal.internal_topics.table import Table, Values, Writes, latest_values
 from pabal.registry import Registry
 from pabal.streams import col
 from support.clients_world import fresh

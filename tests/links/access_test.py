@@ -4,8 +4,8 @@ import pytest
 
 import pabal
 from links.clusters import small_cluster
-from pabal.acls import Acl
-from pabal.links import LinkError
+from pabal._protocol.acls import Acl
+from pabal.admin._links import LinkError
 
 
 def secured(*users):

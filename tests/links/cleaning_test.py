@@ -24,8 +24,8 @@ from links.inspection import (
     table,
     values,
 )
-from pabal.links import LinkError, drill, failback
-from pabal.links.truncation import save
+from pabal.admin._links import LinkError, drill, failback
+from pabal.admin._links.truncation import save
 from support.seed import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}

@@ -5,7 +5,7 @@ import json
 import pabal
 from links.clusters import small_cluster
 from links.inspection import send, values
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 def test_there_and_back(run, seoul, tokyo, tmp_path):

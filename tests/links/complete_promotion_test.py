@@ -2,7 +2,7 @@
 
 import pytest
 
-from pabal.links import LinkError
+from pabal.admin._links import LinkError
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import pytest
 
 from links.clusters import small_cluster
 from links.inspection import QUICK_CLEANER
-from pabal.command.cli import main
+from pabal._cli.cli import main
 
 
 @pytest.fixture

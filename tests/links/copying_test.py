@@ -7,9 +7,9 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from links.clusters import small_cluster
 from links.inspection import COMPACTED, commit, committed, records, send, setting, stored, values
+from pabal._protocol.records import OffsetAndMetadata
+from pabal.admin._links import LinkError
 from pabal.errors import PolicyViolationError
-from pabal.links import LinkError
-from pabal.records import OffsetAndMetadata
 
 
 def test_a_copy_has_the_same_bytes_and_the_same_id(seoul, tokyo, link):

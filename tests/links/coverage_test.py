@@ -3,8 +3,8 @@
 import pytest
 
 from links.inspection import commit, committed, send
-from pabal.health.findings import check_cluster
-from pabal.links import LinkError
+from pabal._health.findings import check_cluster
+from pabal.admin._links import LinkError
 
 
 def assert_left_behind(run, tokyo, link, text):

@@ -15,8 +15,8 @@ from links.inspection import (
     table,
     values,
 )
+from pabal.admin._links import LinkError
 from pabal.errors import PolicyViolationError
-from pabal.links import LinkError
 
 
 def test_a_drill_is_not_in_sync_until_it_is_undone(run, seoul, tokyo, link):

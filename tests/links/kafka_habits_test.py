@@ -7,7 +7,7 @@ import pytest
 
 from links.inspection import COMPACTED, clean, configure, delete_before, send, setting, values
 from links.stand_in import stand_in
-from pabal.files.batches import batches_in
+from pabal._protocol.data_files.batches import batches_in
 from support.wire import Wire
 
 UNLIMITED = str(2**63 - 1)

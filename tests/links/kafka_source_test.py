@@ -17,7 +17,7 @@ from confluent_kafka import KafkaError, TopicPartition
 
 import pabal
 from links.clusters import small_cluster
-from pabal.links import Link, LinkError
+from pabal.admin._links import Link, LinkError
 from support.clients_world import eventually, read
 from support.kafka import KafkaBroker, KafkaReference
 from support.propagation import await_applied_at

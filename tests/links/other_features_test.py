@@ -9,8 +9,8 @@ import pytest
 import pabal
 from links.clusters import small_cluster
 from links.inspection import commit, committed, records, send, stored, values
+from pabal.admin._links import LinkError
 from pabal.connect import SqliteSink
-from pabal.links import LinkError
 from pabal.streams import col
 from support.server_processes import Servers, start
 

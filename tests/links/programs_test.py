@@ -8,7 +8,7 @@ import pytest
 import pabal
 from links.clusters import small_cluster
 from links.inspection import commit, committed, send, values
-from pabal.links import steps
+from pabal.admin._links import steps
 from pabal.streams import col
 
 COMMITS = "shop-program"
@@ -198,7 +198,7 @@ def test_the_dry_run_names_what_a_program_would_lack(seoul, tokyo, topics, said)
         (problem,) = about_shop(report.problems)
         assert problem.startswith(said)
     if "own topics" in said:
-        with pytest.raises(pabal.links.LinkError, match="shop-program"):
+        with pytest.raises(pabal.admin._links.LinkError, match="shop-program"):
             link.promote()
 
 

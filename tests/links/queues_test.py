@@ -13,7 +13,7 @@ import pytest
 import pabal
 from links.clusters import small_cluster
 from links.inspection import commit, committed, send, values
-from pabal.links import Link
+from pabal.admin._links import Link
 
 Tries = dict[tuple[int, int], int]  # The delivery count of each job, by partition and offset.
 

@@ -7,8 +7,8 @@ import pytest
 import pabal
 from links.clusters import small_cluster
 from links.inspection import send, values
+from pabal.admin._links import LinkError
 from pabal.errors import InvalidConfigError, PolicyViolationError
-from pabal.links import LinkError
 
 
 @pytest.fixture

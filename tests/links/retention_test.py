@@ -3,7 +3,7 @@
 import pytest
 
 from links.inspection import configure, delete_before, send, setting, values
-from pabal.links import LinkError
+from pabal.admin._links import LinkError
 
 
 def limits(cluster):

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 import pytest
 
 from links.inspection import send
+from pabal.admin._internal_topics.clients import Clients
+from pabal.admin._internal_topics.table import Table, latest_values
 from pabal.connect import ConnectorFailed, Source, SourceRecord, SqliteSink
-from pabal.internal_topics.clients import Clients
-from pabal.internal_topics.table import Table, latest_values
 from pabal.registry_client import RegistryClient, RegistryError
 
 

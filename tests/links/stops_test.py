@@ -16,7 +16,7 @@ from links.inspection import (
     stored,
     values,
 )
-from pabal.links import LinkError
+from pabal.admin._links import LinkError
 
 
 def test_a_gap_stops_the_partition_until_it_is_skipped(seoul, tokyo, link):

@@ -19,8 +19,8 @@ from links.inspection import (
     stored,
     values,
 )
+from pabal.admin._links import LinkError
 from pabal.errors import KafkaError, PolicyViolationError
-from pabal.links import LinkError
 from pabal.registry_client import RegistryClient
 from pabal.serializers import RegistryUnavailableError
 

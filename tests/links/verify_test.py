@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from links.inspection import COMPACTED, clean, commit, delete_for_good, send, values
-from pabal.links import log_comparison
+from pabal.admin._links import log_comparison
 
 
 @pytest.mark.parametrize("seed", range(2))

@@ -8,7 +8,7 @@ import pytest
 import pabal
 from live.experiences import EXPERIENCES
 from live.learners import PageLearner
-from pabal.live.news import THREAD_NAME
+from pabal._console.live.news import THREAD_NAME
 
 
 @pytest.fixture

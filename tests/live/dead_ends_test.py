@@ -97,7 +97,7 @@ def test_the_python_of_the_clients_ends_by_itself_and_leaves_no_member(cluster):
 
 
 def test_the_python_of_a_consumer_ends_if_no_partition_is_left(cluster, monkeypatch):
-    monkeypatch.setattr("pabal.live.actions._PASTED_SECONDS", 0)
+    monkeypatch.setattr("pabal._console.live.actions._PASTED_SECONDS", 0)
     learner = PageLearner(cluster.create_topic("orders").live())
     learner.click("Add a consumer to readers")
     learner.sees("consumer 1 has partition 0")

@@ -13,9 +13,9 @@ from urllib.request import ProxyHandler, build_opener
 import nbformat
 
 from pabal._base import real_time
-from pabal.console.markup.elements import html_of
-from pabal.live.client_cards import ADDRESS
-from pabal.live.session import Session
+from pabal._console.live.client_cards import ADDRESS
+from pabal._console.live.session import Session
+from pabal._console.markup.elements import html_of
 from support.kafka import free_ports
 
 PATIENCE = 60

@@ -13,7 +13,7 @@ import pytest
 
 import pabal
 from live.learners import PageLearner
-from pabal.live.loads import steady_order
+from pabal._console.live.loads import steady_order
 from support.key_drawings import check_exact, rows_of
 from support.seed import SEED
 

@@ -10,8 +10,8 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.command.cli import main
-from pabal.partitioning import topic_counts
+from pabal._cli.cli import main
+from pabal._partitioning import topic_counts
 from support.kafka import KafkaBroker
 
 KEYS = [f"guest-{number}" for number in range(60)]

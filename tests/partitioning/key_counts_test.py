@@ -11,8 +11,8 @@ import pyarrow as pa
 import pytest
 
 from pabal import explore
-from pabal.partitioning.key_counts import tally
-from pabal.partitioning.keys import key_items
+from pabal._partitioning.key_counts import tally
+from pabal._partitioning.keys import key_items
 from support.seed import SEED
 
 CELLS = {

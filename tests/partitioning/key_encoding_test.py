@@ -13,9 +13,9 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal._base.key_bytes import key_bytes
-from pabal.partitioning.key_counts import key_text
-from pabal.partitioning.labels import distinct_labels
+from pabal._client.serializing.key_bytes import key_bytes
+from pabal._partitioning.key_counts import key_text
+from pabal._partitioning.labels import distinct_labels
 
 COUNT = 11
 pytestmark = pytest.mark.pabal_topic(partitions=COUNT)

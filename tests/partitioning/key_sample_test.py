@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 import pabal
-from pabal.partitioning import key_sample
+from pabal._partitioning import key_sample
 from support.key_drawings import check_exact, rows_of, words_of
 from support.seed import SEED
 

@@ -8,7 +8,7 @@ from collections import Counter
 from contextlib import contextmanager
 from pathlib import Path
 
-from pabal._base.properties import properties_text
+from pabal._protocol.properties import properties_text
 from passage.releases import Release
 
 SOURCE = Path(__file__).with_name("Load.java")

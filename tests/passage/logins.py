@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pabal.acls import Acl
-from pabal.cluster.certificates import CertificateAuthority
+from pabal._protocol.acls import Acl
+from pabal.cluster._certificates import CertificateAuthority
 from support.kdc import SERVICE
 
 MECHANISM = "SCRAM-SHA-512"

@@ -10,9 +10,9 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 
 import pabal
-from pabal._base import watchdog
-from pabal._base.properties import properties_text
-from pabal.cluster.process import server_program
+from pabal._host import watchdog
+from pabal._protocol.properties import properties_text
+from pabal.cluster._process import server_program
 from passage.logins import KerberosLogins, Logins, NoLogins
 from passage.releases import Release
 from support.kafka import CLUSTER_ID, FEW_PARTITIONS, SMALL_BROKER, VERSION, free_ports

@@ -9,7 +9,7 @@ import uuid
 import pytest
 
 import pabal
-from pabal.cluster.process import server_program
+from pabal.cluster._process import server_program
 from passage.nodes import PATIENCE, Layout, MixedCluster
 from support.kafka import CLUSTER_ID
 from support.wire import Wire

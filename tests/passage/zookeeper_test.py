@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from pabal._base.properties import properties_text
-from pabal.acls import Acl
+from pabal._protocol.acls import Acl
+from pabal._protocol.properties import properties_text
 from passage.guide import Operator
 from passage.nodes import Layout, MixedCluster
 from support.kafka import free_ports

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 import pabal
-from pabal._base.ports import free_port
-from pabal.cluster.process import ServerProcess
+from pabal._host.ports import free_port
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError
 from places.sandboxes import no_home, run, with_mounts
 

@@ -7,7 +7,7 @@ import pytest
 import pabal
 import pabal.aio
 from pabal import errors
-from pabal.reset import Shift
+from pabal.admin._reset import Shift
 from support.clients_world import eventually, fresh
 from support.share_workers import busy_group, take, worker
 

@@ -8,7 +8,7 @@ import re
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.clients_world import fresh
 from support.kafka import free_ports
 from support.share_workers import busy_group

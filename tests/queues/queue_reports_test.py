@@ -3,8 +3,8 @@
 import pytest
 
 import pabal
-from pabal.command.cli import main
-from pabal.health.findings import check_cluster
+from pabal._cli.cli import main
+from pabal._health.findings import check_cluster
 from queues.queue_setup import Office, drain, take
 from support.clients_world import PATIENCE, eventually
 

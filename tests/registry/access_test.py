@@ -11,8 +11,8 @@ import pytest
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient, SchemaRegistryError
 
 import pabal
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from pabal.schemas import AvroDeserializer, AvroSerializer
 

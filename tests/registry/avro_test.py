@@ -10,7 +10,7 @@ import avro.schema
 import pytest
 from avro.compatibility import ReaderWriterCompatibilityChecker
 
-from pabal.registry.avro import AvroSchema
+from pabal.registry._server.avro import AvroSchema
 from registry.samples import record, verdict
 
 SIZE = {"type": "enum", "name": "Size", "symbols": ["S", "L"]}

@@ -9,7 +9,7 @@ from typing import Any
 import jsonschema
 import pytest
 
-from pabal.registry.json_schema import JsonSchema
+from pabal.registry._server.json_schema import JsonSchema
 from registry.samples import closed, verdict
 
 INTEGER, NUMBER, STRING, NULL, OBJECT, ARRAY = (

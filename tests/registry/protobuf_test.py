@@ -7,7 +7,7 @@ import base64
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
-from pabal.registry.protobuf import ProtobufSchema
+from pabal.registry._server.protobuf import ProtobufSchema
 from registry.samples import verdict
 
 PROTO_3 = """

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from pabal.cluster.certificates import CertificateAuthority
+from pabal.cluster._certificates import CertificateAuthority
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pabal.http.server import HttpServer, Route
+from pabal._http.server import HttpServer, Route
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.schemas import JsonSchemaSerializer
 from registry.samples import record, refused

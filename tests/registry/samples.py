@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from pabal.registry.comparison import Incompatible
-from pabal.registry.compatibility import Parsed
+from pabal.registry._server.comparison import Incompatible
+from pabal.registry._server.compatibility import Parsed
 from pabal.registry_client import RegistryError
 
 

@@ -15,10 +15,10 @@ from confluent_kafka.serialization import SerializationContext
 from google.protobuf.message_factory import GetMessageClass
 
 import pabal
-from pabal import schemas
-from pabal.http.server import HttpServer, Response, Route
+from pabal._http.server import HttpServer, Response, Route
 from pabal.registry import Registry
-from pabal.registry.protobuf import ProtobufSchema
+from pabal.registry._schemas import serializers as schemas
+from pabal.registry._server.protobuf import ProtobufSchema
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from pabal.serializers import SerializationError
 from registry.samples import closed, record, refused

@@ -14,8 +14,9 @@ import pytest
 
 import pabal
 from pabal.errors import PabalError
-from pabal.registry import Registry, changes, store
-from pabal.registry.catalog import Catalog, Schema
+from pabal.registry import Registry
+from pabal.registry._server import changes, store
+from pabal.registry._server.catalog import Catalog, Schema
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from registry.samples import record
 from support.kafka import KafkaBroker

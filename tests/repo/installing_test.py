@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from pabal._base.libraries import library
-from pabal.command import cli, lab
+from pabal._cli import cli, lab
 from support.package import ROOT, tracked
 
 EXTRAS = runpy.run_path(str(ROOT / "cmake" / "extras.py"))

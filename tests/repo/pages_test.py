@@ -14,7 +14,8 @@ import griffe
 import pytest
 
 import pabal
-from pabal import config, settings
+from pabal import config
+from pabal._client import settings
 from pabal.connect import ConnectorOptions
 from pabal.streams.settings import StreamsSettings
 from support.manual import ROOT, read_page

@@ -19,13 +19,13 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
         ("cpp/bindings/module.cc", set(), "tests/client"),
         ("tests/scenario/raft/votes.txt", {"unit_raft"}, "tests/repo/tidy_test.py"),
         ("cpp/links/links.cc", set(), "tests/links"),
-        ("python/pabal/_requests/topics.py", set(), "tests/admin"),
-        ("python/pabal/command/kafka/producer_perf_test.py", set(), "tests/command"),
-        ("python/pabal/connect/storage.py", set(), "tests/connect"),
-        ("python/pabal/_base/record_codec.py", set(), "tests/admin"),
-        ("python/pabal/search/reader.py", set(), "tests/tables"),
-        ("python/pabal/cluster/topic.py", set(), "tests/tables"),
-        ("python/pabal/simulation.py", set(), "tests/base/killed_run_test.py"),
+        ("python/pabal/_client/requests/topics.py", set(), "tests/admin"),
+        ("python/pabal/_cli/kafka/producer_perf_test.py", set(), "tests/command"),
+        ("python/pabal/connect/_storage.py", set(), "tests/connect"),
+        ("python/pabal/_protocol/record_codec.py", set(), "tests/admin"),
+        ("python/pabal/tables/_search/reader.py", set(), "tests/tables"),
+        ("python/pabal/cluster/_topic.py", set(), "tests/tables"),
+        ("python/pabal/_testing/simulation.py", set(), "tests/base/killed_run_test.py"),
         ("tests/registry/samples.py", set(), "tests/registry"),
         ("tests/broker/racks_test.py", set(), "tests/broker/racks_test.py"),
         ("docs/guides/clients.md", set(), "tests/repo/docs_test.py"),
@@ -51,15 +51,15 @@ def test_a_loose_module_selects_tests_of_its_own(name):
 
 
 def test_a_module_selects_no_tests_of_what_does_not_import_it():
-    paths = select(ROOT, ["python/pabal/console/pages/topics.py"]).paths
+    paths = select(ROOT, ["python/pabal/_console/pages/topics.py"]).paths
     assert paths - select(ROOT, []).paths == {"tests/console"}
 
 
 @pytest.mark.parametrize(
     "source",
     [
-        "import pabal.cluster.topic",
-        "from pabal.cluster import topic",
+        "import pabal.cluster._topic",
+        "from pabal.cluster import _topic as topic",
         "def later():\n    from pabal import Topic as Table",
         "import pabal\npabal.Topic.read",
     ],

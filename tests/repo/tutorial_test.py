@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal.command.background import BackgroundCluster, clusters
+from pabal._cli.background import BackgroundCluster, clusters
 from support.manual import read_page, run_page
 
 PAGE = read_page("guides/tutorial")

@@ -45,7 +45,7 @@ for isolation in ("thread", "process"):
         names += list(cluster.topics())
         if isolation == "process":
             server = mapped(cluster.broker(0).pid)
-from pabal.command.cli import main
+from pabal._cli.cli import main
 assert main(["--version"]) == 0
 print(json.dumps({"topics": names, "ours": sorted(mapped() - before), "server": sorted(server)}))
 """

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from pabal import aio, errors
-from pabal._base.signals import handled_by
+from pabal._host.signals import handled_by
 from running.members import committed, member
 from support.clients_world import PATIENCE, eventually, fresh
 
@@ -112,7 +112,7 @@ def test_a_failed_send_fails_its_record(cluster, topic, producer, form, way, cou
 
 
 def test_an_unacknowledged_send_is_not_committed(cluster, topic, monkeypatch, caplog):
-    monkeypatch.setattr("pabal._base.ending.LONGEST", 0.5)
+    monkeypatch.setattr("pabal._host.ending.LONGEST", 0.5)
 
     def handle(record):
         producer.send(f"{topic}-copy", record.value)

@@ -5,7 +5,7 @@ import random
 import pytest
 
 import pabal
-from pabal._client.finished_ahead import FinishedRanges, Stamp, has_room
+from pabal._client.consuming.finished_ahead import FinishedRanges, Stamp, has_room
 from running.members import committed, left_for_a_run, member, running
 from support.clients_world import eventually, fresh
 from support.seed import SEED

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from pabal._client.feed import Chunk
-from pabal._running.order import OrderedSchedule
-from pabal._running.window import Batch
+from pabal._client.consuming.feed import Chunk
+from pabal._client.running.order import OrderedSchedule
+from pabal._client.running.window import Batch
 from support.seed import SEED
 
 HANDLED = ("sending", "finished")
@@ -15,7 +15,7 @@ HANDLED = ("sending", "finished")
 
 @pytest.fixture(autouse=True)
 def large_batches(monkeypatch):
-    monkeypatch.setattr("pabal._running.order.POLL_RECORDS", 3)
+    monkeypatch.setattr("pabal._client.running.order.POLL_RECORDS", 3)
 
 
 class History:

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from pabal import errors
-from pabal.queues.schedule import Schedule
+from pabal._queues.schedule import Schedule
 from support.clients_world import PATIENCE, fresh
 
 
@@ -26,7 +26,7 @@ def test_a_job_whose_send_fails_is_tried_again(cluster, topic, producer):
 def test_jobs_taken_ahead_do_not_wait_for_a_slow_one_nor_lose_a_try(
     cluster, topic, producer, monkeypatch
 ):
-    monkeypatch.setattr("pabal.queues.schedule._AHEAD_SECONDS", 1)
+    monkeypatch.setattr("pabal._queues.schedule._AHEAD_SECONDS", 1)
     producer.send_many(topic, [b"v"] * 3000).result()
     jobs = []
 

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from pabal import aio
-from pabal.consumer import poller_of
+from pabal._client.consuming.consumer import poller_of
 from running.members import PROTOCOLS, committed, member, running
 from support.clients_world import eventually, fresh
 
@@ -46,7 +46,7 @@ def test_a_batch_is_split_after_its_last_try(cluster, topic, form):
 
 @pytest.mark.parametrize("delay", ["10ms", "1h"])
 def test_a_bad_record_holds_up_other_keys_only_briefly(cluster, producer, monkeypatch, delay):
-    monkeypatch.setattr("pabal._running.calls._WHOLE_BATCH_SECONDS", 0.1)
+    monkeypatch.setattr("pabal._client.running.calls._WHOLE_BATCH_SECONDS", 0.1)
     topic, stored = cluster.create_topic(fresh()).name, []
     producer.send_many(topic, [b"v"] * 6, keys=list("abcdef")).result()
 

@@ -97,7 +97,7 @@ def test_a_thread_that_returns_too_late_does_not_finish_its_record(cluster, topi
 
 
 def test_hanging_threads_are_bounded(cluster, topic, monkeypatch):
-    monkeypatch.setattr("pabal._running.calls._MOST_HANGING_THREADS", 2)
+    monkeypatch.setattr("pabal._client.running.calls._MOST_HANGING_THREADS", 2)
     is_over = threading.Event()
     with member(cluster, topic) as reader, pytest.raises(TimeoutError, match="4 calls"):
         reader.run(lambda _: is_over.wait(PATIENCE), job_timeout=0.01, tries=99, retry_delay=0)
@@ -107,7 +107,7 @@ def test_hanging_threads_are_bounded(cluster, topic, monkeypatch):
 def test_a_failed_run_leaves_its_partitions_and_can_join_again(
     cluster, topic, producer, monkeypatch
 ):
-    monkeypatch.setattr("pabal._base.ending.LONGEST", 1.0)
+    monkeypatch.setattr("pabal._host.ending.LONGEST", 1.0)
     seen = []
     with member(cluster, topic) as failed:
         with pytest.raises(ZeroDivisionError):
@@ -132,8 +132,8 @@ def test_a_program_can_seek_past_the_failed_record(cluster, topic):
 def test_large_records_behind_a_retry_leave_room_for_others(
     cluster, producer, pair, key, monkeypatch
 ):
-    monkeypatch.setattr("pabal._running.records._SHARED_BYTES", 100_000)
-    monkeypatch.setattr("pabal._running.records._MOST_BYTES", 400_000)
+    monkeypatch.setattr("pabal._client.running.records._SHARED_BYTES", 100_000)
+    monkeypatch.setattr("pabal._client.running.records._MOST_BYTES", 400_000)
     seen = []
 
     def handle(record):

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal import schemas
+from pabal.registry._schemas import serializers as schemas
 from pabal.serializers import SerializationError
 from support.clients_world import fresh, read
 

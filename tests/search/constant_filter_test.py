@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pabal.search.language import parse
-from pabal.search.terms import FilterError
+from pabal.tables._search.language import parse
+from pabal.tables._search.terms import FilterError
 
 
 @pytest.mark.parametrize(

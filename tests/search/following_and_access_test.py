@@ -6,10 +6,10 @@ import pytest
 from google.protobuf.api_pb2 import Method
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer, JsonSchemaSerializer, ProtobufSerializer
-from pabal.search.topic_search import search
+from pabal.tables._search.topic_search import search
 from search.searched_topic import Shelf, numbers
 
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
@@ -18,7 +18,7 @@ ORDER = {"type": "record", "name": "Order", "fields": FIELDS}
 
 
 def test_a_live_search_follows_new_records_and_partitions(any_shelf, monkeypatch):
-    monkeypatch.setattr("pabal.search.following.METADATA_INTERVAL", 0.05)
+    monkeypatch.setattr("pabal.tables._search.following.METADATA_INTERVAL", 0.05)
     any_shelf.create().fill([b"2", b"3"])
     search = any_shelf.open("value % 2 == 0", order="live", start=0, limit=3)
     records = iter(search)
@@ -41,7 +41,7 @@ def test_since_bounds_a_live_search_in_a_partition_that_has_not_reached_it(shelf
 
 
 def test_a_live_search_outlasts_a_restart(monkeypatch):
-    monkeypatch.setattr("pabal.search.following.METADATA_INTERVAL", 0.05)
+    monkeypatch.setattr("pabal.tables._search.following.METADATA_INTERVAL", 0.05)
     with pabal.Cluster() as cluster, Shelf(cluster.bootstrap_servers) as shelf:
         search = shelf.create().open(order="live", limit=1, timeout=0.5)
         steps = search.steps()

@@ -6,8 +6,8 @@ from datetime import datetime, timezone
 import pytest
 
 import pabal
-from pabal.search.merging import Merge
-from pabal.search.topic_search import newest
+from pabal.tables._search.merging import Merge
+from pabal.tables._search.topic_search import newest
 from search.searched_topic import Shelf, numbers
 
 

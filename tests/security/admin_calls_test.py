@@ -10,12 +10,14 @@ from unittest import mock
 import pytest
 
 import pabal
-from pabal import _requests, aio, errors
-from pabal._base.record_codec import encode
+from pabal import aio, errors
+from pabal._client import requests
 from pabal._client.client_security import with_defaults
-from pabal.acls import Acl, AclFilter, rules
-from pabal.admin import Quota, client_of
-from pabal.record_layouts import APIS
+from pabal._protocol.acls import Acl, AclFilter, rules
+from pabal._protocol.record_codec import encode
+from pabal._protocol.record_layouts import APIS
+from pabal.admin import Quota
+from pabal.admin._admin import client_of
 from support.clients_world import eventually
 
 NAMES = ["a,b=c", " two words ", "Zoë 김", "line\r\nend", "n" * 300]
@@ -206,10 +208,10 @@ def test_a_request_is_repeated_at_the_controller(admin: pabal.Admin) -> None:
     client = client_of(admin).within(60)
     core = client.connections = mock.Mock(wraps=client.connections)
     core.exchange.side_effect = [[(0, "", 3, moved)], mock.DEFAULT, [(0, "", 3, moved[:5])]]
-    assert _requests.security.describe_acls(client, None)
+    assert requests.security.describe_acls(client, None)
     assert [call.args[0][0][0] >= 0 for call in core.exchange.mock_calls] == [False, True]
     with pytest.raises(errors.InvalidRequestError, match="malformed DescribeAcls response"):
-        _requests.security.describe_acls(client, None)
+        requests.security.describe_acls(client, None)
 
 
 def test_the_asyncio_client_has_the_same_calls(cluster: pabal.Cluster) -> None:

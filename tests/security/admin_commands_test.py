@@ -17,9 +17,9 @@ import pytest
 
 import pabal
 from pabal import errors
-from pabal.acls import Acl, AclFilter
-from pabal.command.access import explain
-from pabal.command.cli import main
+from pabal._cli.access import explain
+from pabal._cli.cli import main
+from pabal._protocol.acls import Acl, AclFilter
 
 ODD = "Zoë, Ng\n\x1b[2Jroot"
 ODD_PRINTED = r"Zoë, Ng\n\x1b[2Jroot"
@@ -91,7 +91,7 @@ def test_passwords_are_read_or_generated(run: Run, cluster: pabal.Cluster) -> No
 
 def test_a_terminal_asks_for_the_password_twice(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     typed = iter(["one", "two", "same", "same"])
-    monkeypatch.setattr("pabal.command.users.getpass", lambda _prompt: next(typed))
+    monkeypatch.setattr("pabal._cli.users.getpass", lambda _prompt: next(typed))
     assert "passwords differ" in run("user create cy", 1, terminal=True)
     assert run("user create cy", terminal=True) == "created cy\n"
 

@@ -16,8 +16,8 @@ import pytest
 import pabal
 from pabal import errors
 from pabal._base.real_time import is_true_by, monotonic
-from pabal.cluster.certificates import CertificateAuthority
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._certificates import CertificateAuthority
+from pabal.cluster._process import ServerProcess
 from support.kafka import CLUSTER_ID, KafkaNode, free_ports
 
 PASSWORD = "open-sesame"

@@ -31,7 +31,7 @@ from conformance.scripts.security import (
     secured,
     security_state,
 )
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from support.housekeeping import RARE_HOUSEKEEPING
 from support.kafka import free_ports
 from support.logins import log_in_plain, log_in_scram

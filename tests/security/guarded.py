@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from security.rights import IDLE, JOIN, NUMBERED, ORDERS_ID, SHARE_JOIN, STREAMS_JOIN, USUAL_FIELDS
 from support.clients_world import eventually
 from support.kafka import free_ports

@@ -5,8 +5,8 @@ import pytest
 import pabal
 from console.viewer import Viewer
 from pabal import explore
-from pabal.backups import BackupError
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal.admin._backups import BackupError
 
 
 @pytest.fixture(scope="module")

@@ -8,8 +8,8 @@ from urllib.parse import urlsplit
 import pytest
 
 import pabal
-from pabal.command.cli import main
-from pabal.http.client import HttpClient, LoginError
+from pabal._cli.cli import main
+from pabal._http.client import HttpClient, LoginError
 from pabal.registry import Registry
 from pabal.registry_client import RegistryClient
 from pabal.streams import col

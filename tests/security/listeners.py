@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pabal
 from pabal import _core
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from support.clients_world import eventually
 from support.kafka import free_ports
 

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 import pabal
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from pabal.errors import SaslAuthenticationFailedError
 from security.listeners import Serve, Server, certificate_in, issue, key_in, serving
 from security.tls_clients import AUTHORITY, BROKER, MUTUAL, TRUSTED, principal, shown_name

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError
 from security.guarded import errors, with_id
 from security.listeners import Serve, Server, certificate_in, issue, serving

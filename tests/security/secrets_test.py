@@ -12,12 +12,12 @@ import pytest
 import pabal
 from connect.rest_test import Client
 from pabal import connect
+from pabal._cli.cli import main
 from pabal._client.client_config import SECURITY
-from pabal.command.cli import main
+from pabal._http.settings import HTTP
 from pabal.config import BROKER
-from pabal.connect.config.definition import configured
-from pabal.connect.config.secrets import Secrets
-from pabal.http.settings import HTTP
+from pabal.connect._config.definition import configured
+from pabal.connect._config.secrets import Secrets
 from pabal.registry_client import RegistryClient
 from support.seed import SEED
 

@@ -11,7 +11,7 @@ import pytest
 
 import pabal
 from pabal import Cluster, Security, errors
-from pabal.cluster.autopsy import autopsy
+from pabal.cluster._autopsy import autopsy
 from pabal.connect import SqliteSink, SqliteSource
 from pabal.schemas import AvroSerializer
 from support.housekeeping import RARE_HOUSEKEEPING
@@ -168,7 +168,7 @@ def test_a_change_avoids_a_broker_that_is_cut_off(
     cluster.add_broker()
     cluster.remove_controller(0)
     cluster.partition([0], [1, 2])
-    monkeypatch.setattr("pabal.cluster.waiting._LONGEST_PROPAGATION", 0.1)
+    monkeypatch.setattr("pabal.cluster._waiting._LONGEST_PROPAGATION", 0.1)
     cluster.add_user("carol")
     cluster.wait_until(lambda: topics_at(connected.address, cluster.client_settings("carol")) == [])
 

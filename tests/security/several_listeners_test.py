@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 
 import pabal
 from pabal import errors
-from pabal.cluster.security import Protocol
+from pabal.cluster._security import Protocol
 
 PROTOCOLS: list[Protocol] = ["SASL_SSL", "SSL", "SASL_PLAINTEXT", "PLAINTEXT"]
 

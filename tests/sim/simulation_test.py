@@ -13,7 +13,7 @@ import pytest
 
 import pabal
 from pabal import simulation
-from pabal._base.programs import native_program
+from pabal._host.programs import native_program
 from pabal.errors import InvalidConfigError
 from support.manual import read_page
 

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
-from pabal.rows import announced_columns
-from pabal.rows.announced_columns import Announcement
 from pabal.streams import Streams, col
-from pabal.streams.collations import check_comparisons
-from pabal.streams.live.clients import Clients
+from pabal.streams._building.collations import check_comparisons
+from pabal.streams._live.clients import Clients
+from pabal.tables._rows import announced_columns
+from pabal.tables._rows.announced_columns import Announcement
 from streams.live import BROKERS
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.streams import Streams
 from streams.live import PROGRAMS, Instance, Topics, eventually, http
 from streams.live_programs import entries, new_ledger

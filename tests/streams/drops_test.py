@@ -19,7 +19,7 @@ from pabal.streams import (
     hopping,
     tumbling,
 )
-from pabal.streams.live import log_warnings
+from pabal.streams._live import log_warnings
 from streams.live import START, eventually
 
 STEP = "group_by(value).tumbling(1s).agg(n)"

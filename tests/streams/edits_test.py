@@ -12,8 +12,8 @@ import pytest
 
 import pabal
 from pabal.streams import IncompatibleProgramError, StreamsError, col, tumbling
-from pabal.streams.functions.code_text import code_text
-from pabal.streams.live import edits, recomputing
+from pabal.streams._functions.code_text import code_text
+from pabal.streams._live import edits, recomputing
 from streams.live import BROKERS, PATIENCE
 
 

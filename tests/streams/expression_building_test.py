@@ -26,7 +26,7 @@ from pabal.streams import (
     struct,
     when,
 )
-from pabal.streams.expressions.outputs import named_expressions, split_aggregates
+from pabal.tables._expressions.outputs import named_expressions, split_aggregates
 
 UTC = timezone.utc
 a, b = col("a"), col("b")

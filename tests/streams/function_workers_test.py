@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pabal._base.real_time import is_true_by, monotonic
-from pabal._base.watchdog import start_time
+from pabal._host.watchdog import start_time
 from streams.orders import Run, die_of_13, exit_once, orders, place
 from streams.tables import doubled
 

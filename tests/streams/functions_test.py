@@ -23,7 +23,7 @@ from pabal import Cluster
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufDeserializer, ProtobufSerializer
 from pabal.serializers import RegistryUnavailableError, json_serializer
 from pabal.streams import Context, Stream, Streams, TestDriver, col
-from pabal.streams.functions import slow
+from pabal.streams._functions import slow
 from streams.orders import Invoice, Order, Run, orders
 
 

@@ -26,8 +26,8 @@ import pytest
 
 import pabal
 from ecosystem.programs import kafka_streams_command
-from pabal._base import watchdog
 from pabal._base.real_time import attempts, monotonic
+from pabal._host import watchdog
 from streams.live import BROKERS, PATIENCE, Topics
 from streams.shop import shop
 from support.kafka import KafkaMissing

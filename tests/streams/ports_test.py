@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
-from pabal.command.cli import main
+from pabal._cli.cli import main
+from pabal.cluster._certificates import LOOPBACK, CertificateAuthority
 from pabal.streams import Running, StreamsError
 from streams.live import Topics, eventually, http
 from streams.live_programs import balances, entries, new_ledger

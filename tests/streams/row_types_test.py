@@ -18,7 +18,7 @@ import pydantic
 import pytest
 from typing_extensions import NotRequired, TypedDict
 
-from pabal.rows.row_types import RowType, row_type, typed, untyped
+from pabal.tables._rows.row_types import RowType, row_type, typed, untyped
 
 UTC = timezone.utc
 Name = NewType("Name", str)

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pabal
-from pabal.http.settings import HttpSettings
+from pabal._http.settings import HttpSettings
 from pabal.settings import ClientSettings
 from pabal.streams.settings import STREAMS, StreamsSettings
 from streams.live import Topics

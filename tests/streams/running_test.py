@@ -12,7 +12,7 @@ from operator import itemgetter
 import pytest
 
 import pabal
-from pabal.streams import StreamsError, col, queries
+from pabal.streams import StreamsError, _queries, col
 from streams.live import MINUTE, START, Topics, eventually, http, metric
 from streams.live_programs import Customer, Entry, balances, entries, new_ledger, windowed
 
@@ -52,7 +52,7 @@ def test_keys_are_texts_numbers_or_tuples(topics: Topics) -> None:
 def test_a_source_table_may_have_another_hash(
     topics: Topics, everywhere: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(queries, "PAGE_ROWS", 2)
+    monkeypatch.setattr(_queries, "PAGE_ROWS", 2)
     topics.create("accounts")
     names = [f"a{n}" for n in range(20)]
     rows = [{"name": name} for name in names]

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from pabal.streams.live import stale_rows as sweep
-from pabal.streams.live.clients import Clients
+from pabal.streams._live import stale_rows as sweep
+from pabal.streams._live.clients import Clients
 
 
 @pytest.mark.parametrize("seed", [1, 2])

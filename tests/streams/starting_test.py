@@ -16,7 +16,7 @@ import pytest
 
 import pabal
 from pabal.streams import IncompatibleProgramError, StreamsError, UnsuitableTopicError, col
-from pabal.streams.changes import StoreDescription, compare
+from pabal.streams._building.changes import StoreDescription, compare
 from streams.live import BROKERS, Topics, eventually, metric
 from streams.live_programs import Customer, Entry, balances, entries, new_ledger, retyped
 

@@ -20,8 +20,8 @@ import numpy as np
 import pydantic
 import pytest
 
-from pabal.rows.row_types import row_type
 from pabal.streams import FailedRecordError, Failure, Streams, TestDriver, col, tumbling
+from pabal.tables._rows.row_types import row_type
 from streams import random_states
 from streams.orders import Order, Run, orders
 from streams.random_states import NOON, Kind, Point, Rank, described

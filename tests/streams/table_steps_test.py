@@ -6,7 +6,7 @@ from decimal import Decimal
 import pytest
 
 from pabal.streams import FailedRecordError, Streams, TestDriver, col, concat
-from pabal.streams.used_columns import used_columns
+from pabal.streams._building.used_columns import used_columns
 
 
 @dataclass

@@ -4,7 +4,8 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from pabal.streams import col, flow, session, tumbling
+from pabal.streams import col, session, tumbling
+from pabal.streams._building import flow
 
 NOON = datetime(2026, 1, 31, 12)
 IN_UTC = NOON.replace(tzinfo=timezone.utc)

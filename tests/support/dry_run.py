@@ -11,8 +11,8 @@ import weakref
 
 import pytest
 
-from pabal._base.programs import FORMAT_AT_START
-from pabal.cluster.process import ServerProcess, properties_text, server_program
+from pabal._host.programs import FORMAT_AT_START
+from pabal.cluster._process import ServerProcess, properties_text, server_program
 from pabal.errors import PabalError
 
 # What a dry run cannot know: other processes, and what other nodes answer.

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal.fixtures.options import EARLIER_MARKERS
+from pabal._testing.options import EARLIER_MARKERS
 
 
 def rearrange(page: dict[str, Any], scope: str) -> None:

@@ -19,8 +19,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pabal._base import watchdog
-from pabal.cluster.process import ServerProcess
+from pabal._host import watchdog
+from pabal.cluster._process import ServerProcess
 from support.node_host import NodeHost
 from support.tool_runner import ToolRunner
 

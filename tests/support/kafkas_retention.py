@@ -3,7 +3,7 @@
 from unittest import mock
 
 import pabal
-from pabal.cluster.defaults import keeping_properties
+from pabal.cluster._defaults import keeping_properties
 
 
 def seven_day_cluster(*arguments, **options):
@@ -12,5 +12,5 @@ def seven_day_cluster(*arguments, **options):
     def like_kafka(**given):
         return keeping_properties(**given | {"like_kafka": True})
 
-    with mock.patch("pabal.cluster.local_backend.keeping_properties", like_kafka):
+    with mock.patch("pabal.cluster._local_backend.keeping_properties", like_kafka):
         return pabal.Cluster(*arguments, **options)

@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 import pytest
 
-from pabal._base import watchdog
+from pabal._host import watchdog
 from support.clients_world import eventually
 from support.kafka import free_ports
 

@@ -8,8 +8,8 @@ import urllib.error
 import urllib.request
 from contextlib import ExitStack
 
-from pabal._base.programs import FORMAT_AT_START
-from pabal.cluster.process import ServerProcess
+from pabal._host.programs import FORMAT_AT_START
+from pabal.cluster._process import ServerProcess
 from support.kafka import free_ports
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"

@@ -16,10 +16,10 @@ import pytest
 import pabal
 from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
-from pabal.command.parser import CommandParser
+from pabal._cli.parser import CommandParser
+from pabal._testing.applications import Applications
+from pabal.cluster._faults import Application
 from pabal.connect import ConfigError
-from pabal.faults import Application
-from pabal.fixtures.applications import Applications
 from pabal.streams import Running, col
 from pabal.tables import Row
 
@@ -69,7 +69,7 @@ GUESSES = {
     "topic.describe()[0].to_polars": "topic.partition(0).to_polars()",
     "topic.partition(0).write": "topic.write([1], partition=0)",
     "group.reset(topic='orders', to=0)": 'group.reset("orders", ',
-    "group.reset(shift=-3)": "from pabal.reset import Shift",
+    "group.reset(shift=-3)": "from pabal.admin._reset import Shift",
     "cluster.consumer(idle_timeout='2s')": "consumer.read()",
     "consumer.read(6)": "consumer.read(limit=6)",
     "topic.aio.send": "cluster.aio.producer()",

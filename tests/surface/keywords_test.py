@@ -14,7 +14,7 @@ import polars as pl
 import pytest
 
 import pabal
-from pabal.command.cli import _parser, main
+from pabal._cli.cli import _parser, main
 from pabal.streams import TestDriver
 from support.clients_world import PATIENCE, fresh
 from surface.signatures import keywords

@@ -211,7 +211,7 @@ def test_objects_within_other_values(cluster: pabal.Cluster, tmp_path: Path) -> 
         worker.create("lines", LinesSource(tmp_path / "lines", topic))
         assert topic.wait_for(1).values == ["tea"]
     assert not cluster.balance(replication_factors={topic: 1}).moves
-    rules = pabal.acls.rules("allow", "ann", "read", topic=topic, group=[group])
+    rules = pabal._protocol.acls.rules("allow", "ann", "read", topic=topic, group=[group])
     assert [rule.name for rule in rules] == ["lines", "kitchen"]
     program = pabal.Streams("shop")
     program.stream("names", str).to(pabal.streams.col("value"), topics=[topic])

@@ -13,7 +13,7 @@ from functools import cache
 from types import ModuleType
 from typing import Any
 
-from pabal import settings
+from pabal._client import settings
 
 # The modules that the documentation names. Their __all__ is public.
 MODULES = (
@@ -29,15 +29,15 @@ MODULES = (
     "pabal.data_files",
     "pabal.errors",
     "pabal.explore",
-    "pabal.faults",
+    "pabal.cluster._faults",
     "pabal.http",
-    "pabal.links",
+    "pabal.admin._links",
     "pabal.pytest_plugin",
-    "pabal.queues",
-    "pabal.records",
+    "pabal._queues",
+    "pabal._protocol.records",
     "pabal.registry",
     "pabal.registry_client",
-    "pabal.reset",
+    "pabal.admin._reset",
     "pabal.schemas",
     "pabal.search",
     "pabal.serializers",
@@ -45,7 +45,7 @@ MODULES = (
     "pabal.simulation",
     "pabal.streams",
     "pabal.tables",
-    "pabal.descriptions",
+    "pabal._protocol.descriptions",
     "pabal.streams.settings",
     "pabal.backups",
     "pabal.tracing",
@@ -67,7 +67,7 @@ RETURNED = (
     "pabal.cluster.RemoteBroker",
     "pabal.cluster.timeline.Timeline",
     "pabal.explore.Advice",
-    "pabal.faults.Requests",
+    "pabal.cluster._faults.Requests",
     "pabal.search.Found",
     "pabal.simulation.HistoryEvent",
     "pabal.simulation.Progress",
@@ -88,7 +88,7 @@ RETURNED = (
     "pabal.tables.TopicConfig",
 )
 # Users get their objects, but no public module exports the classes.
-UNEXPORTED = ("pabal.cluster.asyncio_clients", "pabal.fixtures.applications")
+UNEXPORTED = ("pabal.cluster._aio", "pabal._testing.applications")
 
 
 @cache

@@ -17,9 +17,9 @@ from uuid import UUID
 import pytest
 
 import pabal
-from pabal import settings
+from pabal._cli.cli import _parser, main
+from pabal._client import settings
 from pabal._client.client_config import resolve
-from pabal.command.cli import _parser, main
 from pabal.streams import StreamsSettings
 from support.clients_world import PATIENCE, fresh
 from surface.signatures import entry_points

@@ -22,7 +22,7 @@ from support.seed import SEED
 
 @pytest.fixture(autouse=True)
 def small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pabal.tables.scan._BATCH_RECORDS", 7)
+    monkeypatch.setattr("pabal.tables._reading.scan._BATCH_RECORDS", 7)
 
 
 def test_inference_agrees_with_polars(topic: Topic) -> None:
@@ -160,7 +160,7 @@ def test_types_that_polars_lacks(topic: Topic) -> None:
 def test_the_limit_on_fields_allows_wide_records(
     topic: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.tables.json_columns.MAX_COLUMNS", 5)
+    monkeypatch.setattr("pabal.tables._reading.json_columns.MAX_COLUMNS", 5)
     topic.write(frame := pl.DataFrame({name: [1] for name in "abcdefgh"}))
     assert_frame_equal(topic.to_polars(metadata=False), frame)
     topic.write([{f"user{n}": 1} for n in range(3)])

@@ -10,10 +10,9 @@ from unittest.mock import patch
 import pandas as pd
 import pytest
 
-from pabal.rows import csv_blocks
-from pabal.rows.json_values import from_json
-from pabal.tables import text_files
-from pabal.tables.chunks import Recipe
+from pabal.tables._files import csv_blocks, text_files
+from pabal.tables._rows.json_values import from_json
+from pabal.tables._writing.chunks import Recipe
 from support.seed import SEED
 
 # Each # is a random digit. A column has a few patterns of one group, and rarely an odd cell.
@@ -97,8 +96,8 @@ def test_blocks_give_the_records_of_rows(tmp_path: Path, count: int) -> None:
         with patch.object(csv_blocks, "observe_blocks", side_effect=ValueError):
             wanted = outcome(path, options)
         with (
-            patch("pabal._base.text_lines._TEXT_BYTES", 200),
-            patch("pabal._base.text_lines._BLOCK_BYTES", 256),
+            patch("pabal.tables._files.text_lines._TEXT_BYTES", 200),
+            patch("pabal.tables._files.text_lines._BLOCK_BYTES", 256),
             patch.object(csv_blocks, "_observe_rows", wraps=csv_blocks._observe_rows) as by_rows,
         ):
             assert outcome(path, options) == wanted, f"seed {seed}, {options}"

@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 from pyarrow import orc
 
-from pabal._base.text_lines import LineReader
+from pabal.tables._files.text_lines import LineReader
 from support.seed import SEED
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")

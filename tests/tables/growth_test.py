@@ -71,7 +71,7 @@ def test_the_first_look_up_of_offsets_does_not_sit_out_the_back_off(cluster):
 
 @pytest.mark.parametrize("cart", [lambda n: {f"sku{n}": 1}, lambda n: [{f"sku{n}": 1}]])
 def test_rows_beyond_the_limit_on_fields_cost_little(cluster, monkeypatch, cart):
-    monkeypatch.setattr("pabal.tables.json_columns.MAX_COLUMNS", 100)
+    monkeypatch.setattr("pabal.tables._reading.json_columns.MAX_COLUMNS", 100)
     few, many = (cluster.create_topic(name, 1, replace=True) for name in ("few", "many"))
     few.write([{"cart": cart(n)} for n in range(200)])
     many.write([{"cart": cart(n)} for n in range(1200)])

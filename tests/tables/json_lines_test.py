@@ -6,9 +6,9 @@ from unittest.mock import patch
 import pytest
 
 from pabal import _core
-from pabal.rows.file_rows import JsonRows
-from pabal.tables import text_files
-from pabal.tables.chunks import Recipe
+from pabal.tables._files import text_files
+from pabal.tables._files.file_rows import JsonRows
+from pabal.tables._writing.chunks import Recipe
 from support.seed import SEED
 
 SCALARS = [
@@ -74,7 +74,7 @@ def test_the_core_gives_the_records_of_python(tmp_path):
         with patch.object(_core, "json_objects", return_value=None):
             wanted = outcome(path, arguments, encoding)
         with (
-            patch("pabal._base.text_lines._TEXT_BYTES", 101),
+            patch("pabal.tables._files.text_lines._TEXT_BYTES", 101),
             patch.object(text_files, "JsonRows", wraps=JsonRows) as by_rows,
         ):
             assert outcome(path, arguments, encoding) == wanted, f"seed {seed}"

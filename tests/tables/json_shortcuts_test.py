@@ -19,12 +19,12 @@ import pydantic
 import pytest
 
 from pabal import _core, serializers
-from pabal._base.json_writing import number_of, to_json
-from pabal.rows.layout import layout_of
-from pabal.tables import chunks
-from pabal.tables.decoding import RowDecoder
-from pabal.tables.row import METADATA
-from pabal.tables.topic_schemas import TopicSchemas
+from pabal._client.serializing.json_writing import number_of, to_json
+from pabal.tables._reading.decoding import RowDecoder
+from pabal.tables._row import METADATA
+from pabal.tables._rows.layout import layout_of
+from pabal.tables._writing import chunks
+from pabal.tables._writing.topic_schemas import TopicSchemas
 from support import random_rows
 from support.random_rows import typed
 from support.seed import SEED, seeds

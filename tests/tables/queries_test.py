@@ -11,7 +11,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from pabal import Cluster, Topic
-from pabal.tables.json_columns import JsonColumns
+from pabal.tables._reading.json_columns import JsonColumns
 
 N, X = pl.col("n"), pl.col("x")
 
@@ -26,8 +26,8 @@ def decoded(monkeypatch: pytest.MonkeyPatch) -> list[int]:
         return read(columns, values, declared)
 
     monkeypatch.setattr(JsonColumns, "read", counting)
-    monkeypatch.setattr("pabal.tables.streaming._FEW_RECORDS", 100)
-    monkeypatch.setattr("pabal.tables.scan._BATCH_RECORDS", 500)
+    monkeypatch.setattr("pabal.tables._reading.streaming._FEW_RECORDS", 100)
+    monkeypatch.setattr("pabal.tables._reading.scan._BATCH_RECORDS", 500)
     return sizes
 
 

@@ -10,7 +10,7 @@ import pytest
 from google.protobuf.source_context_pb2 import SourceContext
 
 from pabal import Cluster, Topic
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.registry_client import RegistryClient, RegistryUnavailableError
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufSerializer
 from pabal.serializers import SerializationError

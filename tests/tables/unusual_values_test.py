@@ -136,7 +136,7 @@ def test_maps_in_pandas(topic: Topic) -> None:
 def test_numbers_that_no_decimal_holds_are_text(
     topic: Topic, monkeypatch: pytest.MonkeyPatch, odd: str
 ) -> None:
-    monkeypatch.setattr("pabal.tables.scan._BATCH_RECORDS", 1)
+    monkeypatch.setattr("pabal.tables._reading.scan._BATCH_RECORDS", 1)
     rows = [{"total": text, "parts": [text]} for text in ("9.5", odd, "1.25")]
     topic.write(rows, headers={"columns": '{"total":"decimal","parts":"decimal[]"}'})
     assert topic.to_polars(limit=1)["total"].to_list() == [Decimal("9.5")]

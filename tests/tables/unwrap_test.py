@@ -9,11 +9,11 @@ from datetime import date, datetime
 import pytest
 
 from pabal._base.notices import log_once
-from pabal.http.client import HttpClient
+from pabal._http.client import HttpClient
 from pabal.registry_client import RegistryClient
-from pabal.rows.unwrapping import Unwrapper
 from pabal.search import Search
 from pabal.serializers import SerializationError
+from pabal.tables._rows.unwrapping import Unwrapper
 from support.seed import SEED
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")

@@ -9,8 +9,8 @@ import polars as pl
 import pytest
 
 from pabal import errors
-from pabal.tables.chunks import Recipe
-from pabal.tables.writing import chunks_of
+from pabal.tables._writing.chunks import Recipe
+from pabal.tables._writing.writing import chunks_of
 from support.seed import SEED
 
 WAYS = {

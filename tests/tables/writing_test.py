@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 from pabal import Cluster, Topic
-from pabal.rows.layout import layout_of
+from pabal.tables._rows.layout import layout_of
 
 SALES = pd.DataFrame({"city": ["Oslo", "Oslo", "Lima"], "till": [1, 1, 2], "cups": [1, 2, 5]})
 
@@ -79,7 +79,7 @@ def test_a_write_only_writes(
     frame = pl.select(n=pl.int_range(300))
     Cluster.connect(cluster).topic(wide.name).write(frame)  # The first looks for a schema's id.
     with monkeypatch.context() as patch:
-        patch.delattr("pabal.search.reader.Consumer")
+        patch.delattr("pabal.tables._search.reader.Consumer")
         for _ in range(2):
             Cluster.connect(cluster).topic(wide.name).write(frame)
     assert len({tuple(row.headers) for row in wide}) == 1

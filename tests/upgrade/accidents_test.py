@@ -11,7 +11,7 @@ import subprocess
 import pytest
 
 import pabal
-from pabal.cluster.process import properties_text, server_program
+from pabal.cluster._process import properties_text, server_program
 from support.clients_world import eventually
 from support.server_processes import Servers, start
 from support.volume import small_volume, take_the_last_bytes

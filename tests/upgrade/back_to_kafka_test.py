@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 import pabal
-from pabal.cluster.process import properties_text, server_program
-from pabal.files.indexes import time_index
+from pabal._protocol.data_files.indexes import time_index
+from pabal.cluster._process import properties_text, server_program
 from support.batches import crc32c
 from support.server_processes import CLUSTER_ID, Servers, start
 

@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 import pabal
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from pabal.data_files import CorruptFileError, StoredRecord, read_batches
 from support.archives import unpack
 from upgrade import legacy_logs

@@ -7,8 +7,8 @@ import pytest
 import pabal
 from pabal.explore import partition_for
 from pabal.streams import col
-from pabal.streams.live.clients import Clients
-from pabal.streams.live.program_topic import ProgramTopic
+from pabal.streams._live.clients import Clients
+from pabal.streams._live.program_topic import ProgramTopic
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,6 @@
 """Checks that the metadata which ``Consumer.run`` has stored in commits can be read."""
 
-from pabal._client.finished_ahead import FinishedRanges
+from pabal._client.consuming.finished_ahead import FinishedRanges
 
 FORMAT_1 = "pabal.run/1 100 q1Sh-9_ISia_zwGINzRvyQ 3 1798761600000 BCEof"
 

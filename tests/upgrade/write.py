@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Literal
 
 import pabal
-from pabal.records import OffsetAndMetadata
+from pabal._protocol.records import OffsetAndMetadata
 from upgrade.listing import KEPT, listing, opened
 
 START = 1_750_000_000_000  # The records' timestamps do not depend on when this runs.

@@ -16,7 +16,7 @@ import pytest
 
 import pabal
 from pabal import Cluster, Topic
-from pabal.cluster.cluster import parts_of
+from pabal.cluster._cluster import parts_of
 
 pytestmark = [pytest.mark.pabal_cluster(fresh=True), pytest.mark.pabal_topic(partitions=3)]
 
@@ -138,7 +138,7 @@ def test_reasons_why_a_group_does_not_listen(pabal_cluster: Cluster, pabal_topic
 def test_a_cluster_of_another_process_needs_committed_offsets(
     pabal_cluster: Cluster, pabal_topic: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.waits.loop.open_clusters", ())
+    monkeypatch.setattr("pabal._client.waits.loop.open_clusters", ())
     pabal_cluster.group("bar").reset(pabal_topic.name, to="latest")
     with running(of_confluent, pabal_cluster, pabal_topic, "bar"):
         pabal_cluster.group("bar").wait_until_listening()

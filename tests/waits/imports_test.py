@@ -7,7 +7,7 @@ from types import ModuleType
 import pytest
 
 import pabal
-from pabal._base.ending import is_ctrl_c
+from pabal._host.ending import is_ctrl_c
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ import pytest
 from freezegun import freeze_time
 
 from pabal import Cluster, Topic
-from pabal.cluster.cluster import parts_of
+from pabal.cluster._cluster import parts_of
 from pabal.errors import PabalError, TopicAuthorizationFailedError
 from pabal.pytest_plugin import TopicFactory
 from pabal.registry import Registry
@@ -116,7 +116,7 @@ def test_brokers_that_are_down(monkeypatch: pytest.MonkeyPatch) -> None:
         assert orders.wait_for().values == ["tea"]
         for broker in cluster.brokers:
             broker.kill()
-        monkeypatch.setattr("pabal.waits.loop._LOOK_SECONDS", 0.1)
+        monkeypatch.setattr("pabal._client.waits.loop._LOOK_SECONDS", 0.1)
         with pytest.raises(TimeoutError, match=r"did not settle .*127\.0\.0\.1"):
             orders.assert_count(0, timeout=0)
     with pytest.raises(RuntimeError, match="closed"):

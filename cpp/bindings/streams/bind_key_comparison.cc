@@ -1,6 +1,6 @@
 // Finds the keys that occur in the older records of a topic but not in the newer ones. Only these
 // keys become Python objects. In a first pass, the keys are packed into pages of bytes, which
-// python/pabal/streams/live/stale_rows.py stores by bucket. A second pass compares each bucket.
+// python/pabal/streams/_live/stale_rows.py stores by bucket. A second pass compares each bucket.
 #include <pybind11/stl.h>
 
 #include <algorithm>

@@ -25,7 +25,7 @@ py::dict thread_values() {
     return py::reinterpret_borrow<py::dict>(PyThreadState_GetDict());
 }
 
-// Takes a list of `Failure`s of pabal.streams.functions.calls.
+// Takes a list of `Failure`s of pabal.streams._functions.calls.
 std::vector<streams::FunctionError> function_errors(const py::object& failures) {
     std::vector<streams::FunctionError> errors;
     for (const py::handle failure : failures) {

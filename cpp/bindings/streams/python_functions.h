@@ -10,9 +10,9 @@
 
 namespace pabal::bindings {
 
-// Takes a `Call` of pabal.streams.functions.stateless.
+// Takes a `Call` of pabal.streams._functions.stateless.
 std::shared_ptr<streams::Function> function_from(pybind11::handle call);
-// Takes a `KeyedCall` of pabal.streams.functions.keyed.
+// Takes a `KeyedCall` of pabal.streams._functions.keyed.
 std::shared_ptr<streams::KeyedFunction> keyed_function_from(pybind11::handle call);
 
 // Throws the exception, such as KeyboardInterrupt, with which a function has stopped a task on this

@@ -1,4 +1,4 @@
-// Converts the report of an application to the dicts that pabal.streams.reports describes. They
+// Converts the report of an application to the dicts that pabal.streams._reports describes. They
 // name topics and steps, so that instances of other versions of the program can read them.
 #pragma once
 

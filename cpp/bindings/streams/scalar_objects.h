@@ -1,6 +1,6 @@
 // Converts the values of columns that are neither lists nor structures to Python objects and back.
-// JSON and a UUID are their texts; for infinite times, see pabal.rows.infinities. Everything here
-// needs the interpreter lock, and throws Python's exceptions.
+// JSON and a UUID are their texts; for infinite times, see pabal.tables._rows.infinities.
+// Everything here needs the interpreter lock, and throws Python's exceptions.
 #pragma once
 
 #include <pybind11/pybind11.h>

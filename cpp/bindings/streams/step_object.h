@@ -1,5 +1,5 @@
-// Reads a `Step` of pabal.streams.steps: its kind, and options with the names of the fields in
-// streams/program.h. Durations are microseconds.
+// Reads a `Step` of pabal.streams._building.steps: its kind, and options with the names of the
+// fields in streams/program.h. Durations are microseconds.
 #pragma once
 
 #include <pybind11/pybind11.h>

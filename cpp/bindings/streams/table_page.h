@@ -1,4 +1,4 @@
-// The rows and keys of a queryable table, as pabal.streams.queries reads them. A page has the
+// The rows and keys of a queryable table, as pabal.streams._queries reads them. A page has the
 // columns of the table, after those columns of the key that the table lacks. A record's key, which
 // has no columns, is the text "key".
 #pragma once

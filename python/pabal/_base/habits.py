@@ -301,7 +301,7 @@ LINES = {
     },
     "Group.reset": {
         'group.reset("orders", to="earliest")': "topic topics",
-        "from pabal.reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
+        "from pabal.admin._reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
     },
     "Group.__setattr__": {_RESET_ONE: "offset offsets position"},
     "Group": {

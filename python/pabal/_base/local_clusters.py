@@ -28,14 +28,14 @@ Address = str | Sequence[str] | ClusterHandle
 
 
 class FetchWatch(Protocol):
-    """Tells which partitions a group does not fetch yet; see ``cluster/fetch_counters.py``."""
+    """Tells which partitions a group does not fetch yet; see ``cluster/_fetch_counters.py``."""
 
     def unfetched(self, client: Any, group: Any, places: set[Any]) -> set[Any]: ...
     def close(self) -> None: ...
 
 
 class KnownClients(Protocol):
-    """What the brokers have noted of groups; see ``faults/clients.py``."""
+    """What the brokers have noted of groups; see ``cluster/_faults/clients.py``."""
 
     def note_listening(self, group: str) -> None: ...
     def was_awaited(self, group: str, topic_id: str, partition: int) -> bool: ...
@@ -47,7 +47,7 @@ class KnownClients(Protocol):
 
 
 class OpenCluster(Protocol):
-    """What the lower layers need of any cluster; see ``cluster/backend.py``."""
+    """What the lower layers need of any cluster; see ``cluster/_backend.py``."""
 
     owner: object  # The object that users hold.
     is_closed: bool

@@ -11,7 +11,7 @@ from typing import Any
 from pabal._base.arguments import SETTINGS_BY_NAME, secret, short_text, text
 from pabal._base.duration import DURATION_TEXTS, duration_in, parse_duration, seconds
 from pabal._base.guesses import hint
-from pabal.settings import (
+from pabal._client.settings import (
     AdminSettings,
     ConsumerSettings,
     ProducerSettings,

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal._base.java_options import JAAS_FILE, java_option
-from pabal._base.properties import property_text, read_properties
-from pabal._base.read_only import refusal
 from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
+from pabal._client.read_only import refusal
+from pabal._protocol.java_options import JAAS_FILE, java_option
+from pabal._protocol.properties import property_text, read_properties
 
 __all__ = ["ClientSecurity", "broker_settings", "logs_in", "uses_kerberos", "with_defaults"]
 

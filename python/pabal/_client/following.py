@@ -1,4 +1,4 @@
-"""What a producer and a consumer do about the changes of `pabal._base.topic_changes`."""
+"""What a producer and a consumer do about the changes of `pabal._client.topic_changes`."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from contextlib import suppress
 
 from pabal import _core
 from pabal._base.arguments import LOG_START
-from pabal._base.topic_changes import Deleted, Grown, TopicChange, Truncated
-from pabal._client.offset_commits import OffsetCommits
-from pabal._client.read_positions import handed_out
+from pabal._client.consuming.offset_commits import OffsetCommits
+from pabal._client.consuming.read_positions import handed_out
+from pabal._client.consuming.subscription import Subscription
 from pabal._client.steps import Steps, answer
-from pabal._client.subscription import Subscription
+from pabal._client.topic_changes import Deleted, Grown, TopicChange, Truncated
 
 __all__ = ["ConsumerFollower", "ProducerFollower"]
 

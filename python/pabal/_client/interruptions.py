@@ -16,7 +16,7 @@ from functools import lru_cache
 from typing import Any
 
 from pabal import _core
-from pabal._base import ending
+from pabal._host import ending
 
 __all__ = ["SignalMark", "is_from_handler", "is_in_handler", "keeping_ctrl_c"]
 

@@ -12,9 +12,9 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from pabal import _core
-from pabal._base import ending
-from pabal._base.daemon_threads import in_daemon_thread
 from pabal._client.steps import Listen, Steps, Uninterrupted
+from pabal._host import ending
+from pabal._host.daemon_threads import in_daemon_thread
 
 __all__ = ["LoopDriver", "TaskWorker", "Waiters", "call_listener", "in_thread", "outlast"]
 
@@ -226,7 +226,7 @@ class LoopDriver:
 
 
 class TaskWorker:
-    """A task as a `pabal._client.holders.Worker`. It keeps neither the task nor its exception."""
+    """A task as a `pabal._client.consuming.holders.Worker`. It keeps neither the task nor its exception."""
 
     def __init__(self, task: asyncio.Task[Any]) -> None:
         self._task = weakref.ref(task)

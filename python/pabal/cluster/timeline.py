@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base.arguments import Connected
+from pabal._base.display import html_table
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
-from pabal.cluster.broker import Broker
-from pabal.cluster.clock import Clock
-from pabal.cluster.events import (
+from pabal.cluster._broker import Broker
+from pabal.cluster._clock import Clock
+from pabal.cluster._events import (
     Acknowledgement,
     BrokerEvent,
     Event,
@@ -31,8 +32,7 @@ from pabal.cluster.events import (
     PartitionEvent,
     PartitionSpan,
 )
-from pabal.cluster.timeline_text import described, lanes
-from pabal.display import html_table
+from pabal.cluster._timeline_text import described, lanes
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -160,14 +160,14 @@ class Timeline(Connected):
 
         Needs matplotlib.
         """
-        from pabal.cluster.timeline_plot import plot_timeline
+        from pabal.cluster._timeline_plot import plot_timeline
 
         return plot_timeline(
             ax, self.events, self.spans, self.acknowledgements, duration=self.duration
         )
 
     def __enter__(self) -> Self:
-        from pabal import producer
+        from pabal._client.producing import producer
 
         self._begin, self._begin_steady = since_1970(), _core.steady_now()
         self._deliveries = _core.DeliveryLog()
@@ -189,7 +189,7 @@ class Timeline(Connected):
 
     def _close(self) -> None:
         """Read everything that happened. From now on the timeline stays as it is."""
-        from pabal import producer
+        from pabal._client.producing import producer
 
         if self._events is None:
             self._end = since_1970()
@@ -211,7 +211,7 @@ class Timeline(Connected):
 
     def _logged(self) -> list[Event]:
         """The events in the brokers' logs, with their timestamps."""
-        from pabal.cluster.history import group_history, metadata_history
+        from pabal.cluster._history import group_history, metadata_history
 
         directories = [path for broker in self._brokers() for path in broker._log_directories()]
         metadata = metadata_history(directories)

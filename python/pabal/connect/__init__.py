@@ -7,7 +7,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from pabal._base.guesses import GuidingModule
-from pabal.connect.api import (
+from pabal.connect._api import (
     ConfigError,
     Context,
     Offset,
@@ -18,31 +18,31 @@ from pabal.connect.api import (
     SourceRecord,
     secret,
 )
-from pabal.connect.config.kafka_config import KafkaConnectConfig
-from pabal.connect.config.options import ConnectorOptions
-from pabal.connect.control import Connectors
-from pabal.connect.status import ConnectorFailed, ConnectorStatus, TaskStatus, UnknownConnector
-from pabal.connect.transforms import ConnectRecord
-from pabal.connect.verify.report import Verification
-from pabal.connect.worker import Worker
+from pabal.connect._config.kafka_config import KafkaConnectConfig
+from pabal.connect._config.options import ConnectorOptions
+from pabal.connect._control import Connectors
+from pabal.connect._status import ConnectorFailed, ConnectorStatus, TaskStatus, UnknownConnector
+from pabal.connect._transforms import ConnectRecord
+from pabal.connect._verify.report import Verification
+from pabal.connect._worker import Worker
 
 if TYPE_CHECKING:
-    from pabal.connect.sinks.delta import DeltaSink
-    from pabal.connect.sinks.duckdb import DuckdbSink
-    from pabal.connect.sinks.http import HttpSink
-    from pabal.connect.sinks.iceberg import IcebergSink
-    from pabal.connect.sinks.lines import LinesSink
-    from pabal.connect.sinks.mysql import MysqlSink
-    from pabal.connect.sinks.parquet import ParquetSink
-    from pabal.connect.sinks.postgres import PostgresSink
-    from pabal.connect.sinks.sqlite import SqliteSink
-    from pabal.connect.sinks.text_files import CsvSink, JsonLinesSink
-    from pabal.connect.sources.lines import LinesSource
-    from pabal.connect.sources.mysql import MysqlSource
-    from pabal.connect.sources.postgres import PostgresSource
-    from pabal.connect.sources.sqlite import SqliteSource
-    from pabal.connect.sources.table import TableSource
-    from pabal.connect.sources.text_files import CsvSource, JsonLinesSource
+    from pabal.connect._sinks.delta import DeltaSink
+    from pabal.connect._sinks.duckdb import DuckdbSink
+    from pabal.connect._sinks.http import HttpSink
+    from pabal.connect._sinks.iceberg import IcebergSink
+    from pabal.connect._sinks.lines import LinesSink
+    from pabal.connect._sinks.mysql import MysqlSink
+    from pabal.connect._sinks.parquet import ParquetSink
+    from pabal.connect._sinks.postgres import PostgresSink
+    from pabal.connect._sinks.sqlite import SqliteSink
+    from pabal.connect._sinks.text_files import CsvSink, JsonLinesSink
+    from pabal.connect._sources.lines import LinesSource
+    from pabal.connect._sources.mysql import MysqlSource
+    from pabal.connect._sources.postgres import PostgresSource
+    from pabal.connect._sources.sqlite import SqliteSource
+    from pabal.connect._sources.table import TableSource
+    from pabal.connect._sources.text_files import CsvSource, JsonLinesSource
 
 __all__ = [
     "ConfigError",
@@ -91,7 +91,7 @@ def __getattr__(name: str) -> object:
     """Import a built-in connector, or a module, when it is first used."""
     import importlib.util
 
-    from pabal.connect.config.catalog import BUILT_IN, find
+    from pabal.connect._config.catalog import BUILT_IN, find
 
     for short_name, location in BUILT_IN.items():
         if location.endswith(f":{name}"):

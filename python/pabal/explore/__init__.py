@@ -33,24 +33,24 @@ These are the partitioners. A *scattered* record gets a partition that does not 
 from typing import TYPE_CHECKING
 
 from pabal._base.guesses import refuse_module_attribute
-from pabal._client.partitioners import murmur2
-from pabal.explore.advising.advice import Advice, advise
-from pabal.explore.advising.results import Chart, HotKey, Measures, Option, Replay
-from pabal.explore.batches import BatchFill, batch_fill
-from pabal.explore.comparison import Comparison, compare
-from pabal.explore.exercises import Verdict, check
-from pabal.explore.live_topics import examine
-from pabal.explore.plans import add_partitions, spread
-from pabal.explore.sketches import sketch
-from pabal.explore.sliders import Playground
-from pabal.explore.trial_group import Ownership, Pause, TrialGroup
-from pabal.partitioning.backlogs import Backlog
-from pabal.partitioning.distribution import Spread
-from pabal.partitioning.examination import Examination
-from pabal.partitioning.growth import Growth
-from pabal.partitioning.keys import partition_for, partitions_for
-from pabal.partitioning.lanes import Lane, Replica
-from pabal.partitioning.picture import Picture
+from pabal._client.producing.partitioners import murmur2
+from pabal._partitioning.backlogs import Backlog
+from pabal._partitioning.distribution import Spread
+from pabal._partitioning.examination import Examination
+from pabal._partitioning.growth import Growth
+from pabal._partitioning.keys import partition_for, partitions_for
+from pabal._partitioning.lanes import Lane, Replica
+from pabal._partitioning.picture import Picture
+from pabal.explore._advising.advice import Advice, advise
+from pabal.explore._advising.results import Chart, HotKey, Measures, Option, Replay
+from pabal.explore._batches import BatchFill, batch_fill
+from pabal.explore._comparison import Comparison, compare
+from pabal.explore._exercises import Verdict, check
+from pabal.explore._live_topics import examine
+from pabal.explore._plans import add_partitions, spread
+from pabal.explore._sketches import sketch
+from pabal.explore._sliders import Playground
+from pabal.explore._trial_group import Ownership, Pause, TrialGroup
 
 __all__ = [
     "Advice",

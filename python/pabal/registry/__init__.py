@@ -5,6 +5,6 @@ records. ``store`` keeps the records in a topic. ``compatibility`` compares sche
 for each format.
 """
 
-from pabal.registry.server import Registry
+from pabal.registry._server.server import Registry
 
 __all__ = ["Registry"]

@@ -12,10 +12,25 @@ A program is a `Streams`. docs/guides/streams.md is the manual.
 [{'word': 'tea', 'count': 2}]
 """
 
-from pabal.streams.changes import IncompatibleProgramError, StateChange
-from pabal.streams.drops import Drops
-from pabal.streams.expressions.expr import Expr
-from pabal.streams.expressions.functions import (
+from pabal.streams._building.changes import IncompatibleProgramError, StateChange
+from pabal.streams._building.flow import Flow, concat
+from pabal.streams._building.grouped import Grouped, Windowed
+from pabal.streams._building.stream import Stream
+from pabal.streams._building.table import Table
+from pabal.streams._drops import Drops
+from pabal.streams._failures import FailedRecordError, Failure
+from pabal.streams._functions.context import Context
+from pabal.streams._live.reset import Leftovers
+from pabal.streams._live.running import Running
+from pabal.streams._live.topics import UnsuitableTopicError
+from pabal.streams._offline.testing import OutputRecord, TestClock, TestDriver
+from pabal.streams._program import Streams
+from pabal.streams._queries import TableView
+from pabal.streams._reports import StreamsError
+from pabal.streams._times import OpenWindow, PartitionTime, Times
+from pabal.streams.settings import StreamsSettings
+from pabal.tables._expressions.expr import Expr
+from pabal.tables._expressions.functions import (
     coalesce,
     col,
     concat_str,
@@ -30,23 +45,8 @@ from pabal.streams.expressions.functions import (
 )
 
 # Not in `__all__`, so that `import *` does not hide Python's own.
-from pabal.streams.expressions.functions import len as len
-from pabal.streams.failures import FailedRecordError, Failure
-from pabal.streams.flow import Flow, concat
-from pabal.streams.functions.context import Context
-from pabal.streams.grouped import Grouped, Windowed
-from pabal.streams.live.reset import Leftovers
-from pabal.streams.live.running import Running
-from pabal.streams.live.topics import UnsuitableTopicError
-from pabal.streams.offline.testing import OutputRecord, TestClock, TestDriver
-from pabal.streams.program import Streams
-from pabal.streams.queries import TableView
-from pabal.streams.reports import StreamsError
-from pabal.streams.settings import StreamsSettings
-from pabal.streams.stream import Stream
-from pabal.streams.table import Table
-from pabal.streams.times import OpenWindow, PartitionTime, Times
-from pabal.streams.windows import Window, hopping, session, sliding, tumbling
+from pabal.tables._expressions.functions import len as len
+from pabal.tables._expressions.windows import Window, hopping, session, sliding, tumbling
 
 __all__ = [
     "Context",

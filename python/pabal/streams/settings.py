@@ -15,8 +15,15 @@ from os import PathLike
 from typing import Annotated, Any, Literal, get_args
 
 from pabal._client.client_config import resolve
-from pabal.http.settings import HTTP, HttpSettings, with_environment
-from pabal.settings import ClientSettings, Compression, Milliseconds, OffsetReset, Setting, table_of
+from pabal._client.settings import (
+    ClientSettings,
+    Compression,
+    Milliseconds,
+    OffsetReset,
+    Setting,
+    table_of,
+)
+from pabal._http.settings import HTTP, HttpSettings, with_environment
 
 __all__ = ["StreamsSettings"]
 
@@ -29,7 +36,7 @@ Collation = Literal["database", "binary"]
 class StreamsSettings(ClientSettings, HttpSettings, total=False):
     """Settings of `Streams.start` and `Streams.run`, in addition to `ClientSettings`.
 
-    The `pabal.http.HttpSettings` protect the port of ``application_server``. The instances also
+    The `pabal.settings.HttpSettings` protect the port of ``application_server``. The instances also
     use them to ask each other. If the port needs a login and has none, it admits the instances and
     the ``pabal streams`` commands that may write to the program's topic.
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 
 import pabal
-from pabal.records import OffsetAndMetadata
+from pabal._protocol.records import OffsetAndMetadata
 from support.clients_world import eventually
 from support.kafkas_retention import seven_day_cluster
 from support.share_member import ACCEPT, ShareMember

@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager, redirect_stdout
 from unittest import mock
 
 from conformance.console.transcript import Tool
-from pabal.command.cli import main
+from pabal._cli.cli import main
 from support.kafka import QUICK_START, KafkaReference
 from support.tool_runner import ToolRunner
 

@@ -15,7 +15,7 @@ from conformance.handover.directories import (
     read,
     write_history,
 )
-from pabal.cluster.process import ServerProcess
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError
 from support.clients_world import eventually
 from support.kafka import CLUSTER_ID

@@ -19,9 +19,9 @@ from connect.change_readers.capture import MODES, Orders
 from connect.samples import QUICK_BROKERS
 from console.viewer import Viewer, rows_of, text_of
 from pabal._base.notices import log_once
-from pabal.console.page_request import address
+from pabal._console.page_request import address
 from pabal.explore import advise
-from pabal.rows.unwrapping import Unwrapper
+from pabal.tables._rows.unwrapping import Unwrapper
 from support.kafka import KafkaMissing
 from support.seed import SEED
 

@@ -7,8 +7,8 @@ from datetime import UTC, date, datetime, time
 import pytest
 
 import pabal
-from pabal.console.readings.query import Query
-from pabal.rows.decoding import UNAVAILABLE, decode
+from pabal._console.readings.query import Query
+from pabal.tables._rows.decoding import UNAVAILABLE, decode
 
 MICROSECONDS = 1772359200123456
 ISO_TIMES = [

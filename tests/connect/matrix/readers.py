@@ -20,7 +20,7 @@ import pabal
 from connect.matrix.samples import HIGH, LOW, NULL, SAMPLES, Row, is_same, rows_with
 from connect.matrix.writers import Bench
 from console.viewer import Viewer, rows_of, text_of
-from pabal.console.page_request import address
+from pabal._console.page_request import address
 from pabal.streams import col
 
 Faults = dict[str, str]

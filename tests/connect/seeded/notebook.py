@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 from connect.seeded.script import Fault
-from pabal._base import watchdog
+from pabal._host import watchdog
 
 _KERNEL = Path(__file__).with_name("kernel.py")
 

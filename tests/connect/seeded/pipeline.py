@@ -21,7 +21,7 @@ from connect.samples import QUICK_BROKERS
 from connect.seeded.application import Application
 from connect.seeded.script import Fault, Setup
 from connect.waiting import wait_for
-from pabal._base import watchdog
+from pabal._host import watchdog
 from pabal.connect import ConfigError, ConnectorFailed, Connectors
 from pabal.registry_client import RegistryClient
 

@@ -13,9 +13,9 @@ import pytest
 from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
 from connect.waiting import wait_for
 from pabal import Cluster
+from pabal._protocol.records import TopicPartition
 from pabal.connect import ConnectorFailed, Sink, Worker
-from pabal.connect.sinks import mysql, postgres, wait_limit
-from pabal.records import TopicPartition
+from pabal.connect._sinks import mysql, postgres, wait_limit
 
 
 def send(cluster: Cluster, topic: str, *values: str) -> None:
@@ -120,7 +120,7 @@ def test_a_unique_value_waits_for_the_row_that_gives_it_up(
 def test_a_write_that_hangs_is_shown(
     cluster: Cluster, worker: Worker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.connect.tasks.task._STALL_SECONDS", 0)
+    monkeypatch.setattr("pabal.connect._tasks.task._STALL_SECONDS", 0)
     released = threading.Event()
 
     class Hanging(Sink):

@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 
 from connect.sinks.targets import SQL, SqlTarget, record
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect._transforms import ConnectRecord
 
 TYPED = ["postgres", "mysql", "duckdb"]
 LONG = "1.234567890123456789"

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from connect.sinks.targets import ALL, COLUMNAR, ORDERS, SQL, TEXT, Target, numbered
+from pabal._protocol.records import TopicPartition
 from pabal.connect import Context
-from pabal.connect.config.definition import configured
-from pabal.connect.sinks.targets import Fenced
-from pabal.records import TopicPartition
+from pabal.connect._config.definition import configured
+from pabal.connect._sinks.targets import Fenced
 
 LOCAL = [*SQL, *COLUMNAR, *TEXT]
 ODD = ["a b", 'q"q', "it's", "`t`", "100%", "%s", "?", "$1", "a.b", "a,b", "x;--", "a\\b", "a\nb"]

@@ -10,7 +10,7 @@ import pytest
 
 from connect.sinks.targets import SQL, record
 from pabal.connect import ConnectorFailed
-from pabal.connect.tasks.blocked_topics import Blocked
+from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.streams import col, tumbling
 from support.seed import SEED, seeds
 

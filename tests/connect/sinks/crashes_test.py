@@ -24,7 +24,7 @@ from connect.cases import exhaustive
 from connect.samples import QUICK_BROKERS
 from connect.sinks.targets import COLUMNAR, SQL, TEXT, ServerTarget, Target
 from connect.waiting import wait_for
-from pabal._base import watchdog
+from pabal._host import watchdog
 
 KILLS = int(os.environ.get("PABAL_SINK_KILLS", "2"))
 PARTITIONS = 2

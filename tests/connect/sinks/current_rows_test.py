@@ -9,10 +9,10 @@ import pytest
 
 from connect.sinks.contract_test import ODD
 from connect.sinks.targets import Row, Target, record
-from pabal.connect.sinks.targets import Fenced
-from pabal.connect.tasks.blocked_topics import Blocked
-from pabal.connect.transforms import ConnectRecord
-from pabal.records import TopicPartition
+from pabal._protocol.records import TopicPartition
+from pabal.connect._sinks.targets import Fenced
+from pabal.connect._tasks.blocked_topics import Blocked
+from pabal.connect._transforms import ConnectRecord
 from support.seed import SEED
 
 pytestmark = pytest.mark.parametrize("kind", ["delta", "iceberg"])

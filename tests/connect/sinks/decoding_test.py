@@ -7,7 +7,7 @@ import json
 import pytest
 
 from connect.sinks.targets import Row, debezium
-from pabal.rows.decoding import decode
+from pabal.tables._rows.decoding import decode
 
 DECIMAL = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal"}
 MONEY = DECIMAL | {"parameters": {"scale": "2", "connect.decimal.precision": "8"}}

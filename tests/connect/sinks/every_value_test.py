@@ -23,8 +23,8 @@ from connect.cases import exhaustive
 from connect.sinks.targets import COLUMNAR, SQL, TEXT, Row, SqlTarget, Target, record
 from pabal import _core
 from pabal.connect import Rejected
-from pabal.connect.converters import AvroDecoder, Encoder
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect._converters import AvroDecoder, Encoder
+from pabal.connect._transforms import ConnectRecord
 from pabal.registry_client import RegistryClient
 
 SEED = 20260131

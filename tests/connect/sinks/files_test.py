@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from connect.sinks.targets import TEXT, FileTarget, Target, debezium, numbered, record
+from pabal._protocol.records import TopicPartition
 from pabal.connect import ConfigError
-from pabal.connect.config.definition import configured
-from pabal.connect.sinks.lines import LinesSink
-from pabal.connect.sinks.stores import S3Store
-from pabal.records import TopicPartition
+from pabal.connect._config.definition import configured
+from pabal.connect._sinks.lines import LinesSink
+from pabal.connect._sinks.stores import S3Store
 
 FIRST = "0-00000000000000000000"
 

@@ -11,8 +11,8 @@ from aiohttp.test_utils import RawTestServer
 
 from connect.sinks.targets import record
 from pabal.connect import ConfigError, Context
-from pabal.connect.sinks.http import HttpSink
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect._sinks.http import HttpSink
+from pabal.connect._transforms import ConnectRecord
 
 
 class Service:
@@ -133,6 +133,6 @@ async def test_the_proxy_of_the_environment_is_used(
 ) -> None:
     monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{service.server.port}")
     monkeypatch.setenv("no_proxy", "")
-    monkeypatch.setattr("pabal.connect.sinks.http._is_loopback", lambda _: False)
+    monkeypatch.setattr("pabal.connect._sinks.http._is_loopback", lambda _: False)
     await service.send(at(0, "a"))
     assert service.requests[0].raw_path.startswith("http://")

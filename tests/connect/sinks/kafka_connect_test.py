@@ -14,8 +14,8 @@ import pabal
 from connect.samples import QUICK_BROKERS
 from connect.sinks.targets import Row, SqlTarget, debezium, record
 from pabal.connect import ConfigError
-from pabal.connect.config.definition import configured
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect._config.definition import configured
+from pabal.connect._transforms import ConnectRecord
 
 KAFKA = "org.apache.kafka.connect"
 TOPIC = "db.inventory.orders"

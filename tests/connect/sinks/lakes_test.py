@@ -19,9 +19,9 @@ from connect.sinks.targets import (
     numbered,
     record,
 )
-from pabal.connect.sinks.arrow_rows import RowReader
-from pabal.connect.sinks.targets import Fenced
-from pabal.records import TopicPartition
+from pabal._protocol.records import TopicPartition
+from pabal.connect._sinks.arrow_rows import RowReader
+from pabal.connect._sinks.targets import Fenced
 
 every_lake = pytest.mark.parametrize("kind", COLUMNAR)
 only_parquet = pytest.mark.parametrize("kind", ["parquet"])
@@ -107,7 +107,7 @@ def test_records_are_read_alike_with_and_without_python(
     records += [record(None, key) for key in ('{"i":1}', "tea", b"\xff", None)]
     records += [record("{}", op="other"), record("{}", unchanged="x"), record(None, before="{}")]
     records += [record("{}").replace(timestamp=2**62), record('{"i":1}\0}')]
-    monkeypatch.setattr("pabal.connect.sinks.arrow_rows._CHUNK_RECORDS", 1)
+    monkeypatch.setattr("pabal.connect._sinks.arrow_rows._CHUNK_RECORDS", 1)
 
     def written(topic: str) -> tuple[list[Any], list[int]]:
         task = target.task(TopicPartition(topic, 0), types=types)

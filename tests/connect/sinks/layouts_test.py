@@ -6,7 +6,7 @@ from decimal import Decimal
 import pytest
 
 from connect.sinks.targets import COLUMNAR, SQL, record
-from pabal.connect.config.kafka_transforms import from_table
+from pabal.connect._config.kafka_transforms import from_table
 
 TYPED = ["postgres", "mysql", "duckdb", *COLUMNAR]
 # The type in the header, and a value in JSON.

@@ -10,10 +10,10 @@ import pytest
 
 from connect.sinks.targets import SQL, Row, ServerTarget, SqlTarget, Task, record
 from pabal import Cluster
+from pabal._protocol.records import TopicPartition
 from pabal.connect import Worker
-from pabal.connect.tasks.blocked_topics import Blocked
-from pabal.connect.transforms import ConnectRecord
-from pabal.records import TopicPartition
+from pabal.connect._tasks.blocked_topics import Blocked
+from pabal.connect._transforms import ConnectRecord
 
 every_database = pytest.mark.parametrize("kind", SQL)
 servers = pytest.mark.parametrize("kind", ["postgres", "mysql"])

@@ -11,7 +11,7 @@ import pytest
 from connect.databases import Postgres
 from pabal import Cluster
 from pabal.connect import ParquetSink
-from pabal.connect.config.definition import configured
+from pabal.connect._config.definition import configured
 from support.manual import blocks, read_page, run_page
 
 PAGE = read_page("guides/files-and-lakes")

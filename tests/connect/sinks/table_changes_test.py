@@ -10,9 +10,9 @@ import pytest
 
 from connect.cases import all_pairs, exhaustive
 from connect.sinks.targets import SQL, Row, SqlTarget, Target, record
-from pabal.connect.tasks.blocked_topics import Blocked
-from pabal.connect.transforms import ConnectRecord
-from pabal.records import TopicPartition
+from pabal._protocol.records import TopicPartition
+from pabal.connect._tasks.blocked_topics import Blocked
+from pabal.connect._transforms import ConnectRecord
 
 every_database = pytest.mark.parametrize("kind", SQL)
 _clock = itertools.count(1)

@@ -14,7 +14,7 @@ import pytest
 from connect.databases import PASSWORD
 from connect.sinks.targets import SQL, Row, SqlTarget, debezium, numbered, record
 from pabal.connect import ConfigError, SqliteSink
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect._transforms import ConnectRecord
 
 every_database = pytest.mark.parametrize("kind", SQL)
 typed_databases = pytest.mark.parametrize("kind", ["postgres", "mysql", "duckdb"])

@@ -18,11 +18,11 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from connect.databases import Server
+from pabal._protocol.records import TopicPartition
 from pabal.connect import Context, Sink
-from pabal.connect.config.definition import configured
-from pabal.connect.tasks.batches import place_of
-from pabal.connect.transforms import ConnectRecord, encoded, header_list
-from pabal.records import TopicPartition
+from pabal.connect._config.definition import configured
+from pabal.connect._tasks.batches import place_of
+from pabal.connect._transforms import ConnectRecord, encoded, header_list
 
 Row = dict[str, Any]
 

@@ -9,7 +9,7 @@ from links.shop.part import require_none
 from links.shop.readers import Reader
 from links.shop.sites import PATIENCE, Sites, records
 from links.shop.till import Order, Till, id_of, ids_in, orders_in
-from pabal.links import FailOver
+from pabal.admin._links import FailOver
 from pabal.streams import col
 
 

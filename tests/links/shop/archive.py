@@ -10,8 +10,8 @@ import pabal
 from links.shop.part import Part, require_none
 from links.shop.sites import PATIENCE, Sites
 from links.shop.till import Till, ids_in
+from pabal.admin._links import FailOver
 from pabal.connect import SqliteSink
-from pabal.links import FailOver
 
 
 class Archive(Part):

@@ -8,7 +8,7 @@ import pabal
 from links.shop.log import Log, Place
 from links.shop.part import Fault
 from links.shop.sites import PATIENCE, Sites
-from pabal.links import FailOver, LinkError
+from pabal.admin._links import FailOver, LinkError
 
 _CONFIG = {"segment.ms": 1, "retention.bytes": 600}
 _RETAINED = 3  # So many records are smaller than retention.bytes, with all that is between them.

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from unittest import mock
 
-from pabal.links.session import Session
+from pabal.admin._links.session import Session
 
 
 @contextmanager

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import Sites, records
-from pabal.backups import Report
-from pabal.links import FailOver
+from pabal.admin._backups import Report
+from pabal.admin._links import FailOver
 
 Place = tuple[int, int]  # A partition and an offset.
 

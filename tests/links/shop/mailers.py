@@ -8,7 +8,7 @@ from links.shop.part import Losses, require, require_none
 from links.shop.readers import Worker
 from links.shop.sites import PATIENCE, Sites, records
 from links.shop.till import id_of
-from pabal.links import FailOver
+from pabal.admin._links import FailOver
 
 _DEAD_LETTERS = "dlq.mailers"
 

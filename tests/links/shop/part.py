@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 import pabal
-from pabal.backups import Report
-from pabal.links import FailOver
+from pabal.admin._backups import Report
+from pabal.admin._links import FailOver
 
 
 class Fault(Exception):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from links.shop.log import Log
 from links.shop.part import Part, names, require
 from links.shop.till import ids_in
-from pabal.links import FailOver
+from pabal.admin._links import FailOver
 
 
 class Reader(Part):

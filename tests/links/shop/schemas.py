@@ -9,8 +9,8 @@ from typing import Any
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import PATIENCE, Sites
-from pabal.backups import Report
-from pabal.links import FailOver
+from pabal.admin._backups import Report
+from pabal.admin._links import FailOver
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.schemas import AvroSerializer
 

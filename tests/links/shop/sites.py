@@ -10,8 +10,8 @@ from typing import TypeVar
 
 import pabal
 from links.shop.script import Setup
-from pabal.links import LinkError
-from pabal.records import Record
+from pabal._protocol.records import Record
+from pabal.admin._links import LinkError
 
 T = TypeVar("T")
 

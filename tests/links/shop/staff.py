@@ -7,9 +7,9 @@ import itertools
 import pabal
 from links.shop.part import Part, names, require_none
 from links.shop.sites import PASSWORD, Sites
-from pabal.acls import Acl
-from pabal.backups import Report
-from pabal.links import FailOver
+from pabal._protocol.acls import Acl
+from pabal.admin._backups import Report
+from pabal.admin._links import FailOver
 
 
 class Staff(Part):

@@ -8,8 +8,8 @@ from random import Random
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import PATIENCE, Sites, records
-from pabal.backups import Report
-from pabal.links import FailOver
+from pabal.admin._backups import Report
+from pabal.admin._links import FailOver
 
 Table = dict[str, str | None]  # None for a key that has no value.
 

@@ -11,7 +11,7 @@ from links.shop.log import Log, Place
 from links.shop.part import Losses, Part
 from links.shop.schemas import Schemas
 from links.shop.sites import PATIENCE, Sites
-from pabal.backups import Report
+from pabal.admin._backups import Report
 
 _ORDERS_OF_A_CUSTOMER = 16
 _BASE = 8

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from pabal._base.properties import properties_text
+from pabal._protocol.properties import properties_text
 from pabal.errors import InvalidConfigError, PabalError, SaslAuthenticationFailedError
 from pabal.streams import col
 from security.kerberos.listener import FROM_KINIT, MODULE, TOKENS

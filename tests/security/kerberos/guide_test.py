@@ -7,7 +7,7 @@ import re
 import pytest
 
 import pabal
-from pabal._base.properties import read_properties
+from pabal._protocol.properties import read_properties
 from security.listeners import certificate_in, issue
 from support.kdc import REALM, SERVICE
 from support.manual import read_page

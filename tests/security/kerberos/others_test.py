@@ -12,7 +12,7 @@ from urllib.request import urlopen
 import pytest
 
 import pabal
-from pabal._base.properties import properties_text
+from pabal._protocol.properties import properties_text
 from pabal.errors import PabalError
 from security.kerberos.listener import (
     JAAS,

@@ -9,8 +9,8 @@ from contextlib import ExitStack
 import pytest
 
 import pabal
-from pabal.acls import Acl
-from pabal.cluster.process import ServerProcess
+from pabal._protocol.acls import Acl
+from pabal.cluster._process import ServerProcess
 from pabal.errors import PabalError, SaslAuthenticationFailedError
 from security.kerberos.listener import (
     ACLS,

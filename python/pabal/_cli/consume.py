@@ -1,0 +1,147 @@
+"""``pabal consume``: prints the records of topics."""
+
+from __future__ import annotations
+
+import sys
+from argparse import Namespace
+
+from pabal._base.arguments import INT64
+from pabal._base.display import progress_line
+from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic
+from pabal._cli.clients import add_consumer_options, open_consumer
+from pabal._cli.connection import user_errors
+from pabal._cli.parser import CommandParser, count
+from pabal._cli.record_lines import Shown, formatter
+from pabal._cli.record_output import print_bytes, print_polled
+from pabal._cli.text_serializers import (
+    add_registry_option,
+    add_serializer_options,
+    printed_part,
+    registry_of,
+)
+from pabal._client.consuming.consumer import poller_of
+from pabal._protocol.positions import bounds, times_between
+from pabal._protocol.records import Record
+from pabal.admin._reset import Shift, parse_place
+from pabal.errors import PabalError
+from pabal.tables._rows.registry_formats import Decoder
+from pabal.tables._search.filtering import Sieve
+
+__all__ = ["add_options"]
+
+_WAIT = 0.1  # Seconds to wait for records before looking at the end of the topics again.
+_MOST = 10_000  # Records of one poll.
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the options of ``pabal consume``."""
+    parser.add_request_options(_consume)
+    parser.add_argument("topics", nargs="+", metavar="TOPIC")
+    parser.add_argument("-f", "--follow", action="store_true", help="wait for more at the end")
+    parser.add_argument(
+        "-n", "--limit", dest="count", type=count, help="stop after this many records"
+    )
+    parser.add_argument(
+        "--format",
+        metavar="TEMPLATE",
+        help='json, or a template like "{partition}:{offset} {key}\\t{value}"',
+    )
+    parser.add_argument(
+        "--where",
+        metavar="FILTER",
+        help="print only matching records, e.g. 'amount > 100 and \"tea\" in value'",
+    )
+    add_registry_option(parser, "to print Avro and Protobuf as JSON")
+    add_serializer_options(parser, "deserializer")
+    add_consumer_options(parser)
+    parser.add_argument(
+        "--until",
+        metavar="POSITION",
+        help="print only records before an offset, a time, or a duration before now",
+    )
+
+
+def _consume(options: Namespace) -> int:
+    with user_errors():
+        topic = options.topics[0] if len(options.topics) == 1 else ""
+        sieve = Sieve(options.where, registry=registry_of(options), topic=topic)
+        times, stop = _limits(options)
+    try:
+        _print_records(options, sieve, times, stop)
+    finally:  # Also after Ctrl-C, which ends --follow.
+        for note in sieve.findings().notes:
+            print(f"pabal: warning: {note}", file=sys.stderr)
+    if fault := sieve.fault():
+        raise PabalError(f"the result is incomplete: {fault}")
+    return 0
+
+
+def _limits(options: Namespace) -> tuple[range, int]:
+    """The timestamps that ``--since`` and ``--until`` allow, and the offset to stop at."""
+    if options.until is not None and (options.follow or options.group is not None):
+        raise PabalError("--until cannot be combined with --follow or --group")
+    is_relative = options.since is not None and isinstance(parse_place(options.since), Shift)
+    since, until = bounds(None if is_relative else options.since, options.until)
+    stop = until if isinstance(until, int) else 0 if until == "earliest" else INT64
+    return times_between(since, until), stop
+
+
+def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
+    # `pabal produce` restores the bytes of such a dump, so the environment must not change it.
+    is_dump = options.json or options.format == "json"
+    lines_of = formatter("json" if is_dump else options.format)
+    registry = options.registry if is_dump else registry_of(options)
+    decoders = {name: Decoder(registry, name) for name in options.topics if registry}
+    count = 0
+    with open_consumer(options) as (consumer, end), progress_line(sys.stdout) as show:
+        last_records = monotonic()
+        while options.count is None or count < options.count:
+            wanted = None if options.count is None else options.count - count
+            read_before = sieve.read_count
+            if options.where is not None and options.group is None:
+                runs = sieve.poll(consumer, _WAIT)
+                records = [record for run in runs for record in run.records]
+            else:  # A group must not read beyond the last record that is printed.
+                records = consumer.poll(timeout=_WAIT, limit=min(_MOST, wanted or _MOST))
+                sieve.read_count += len(records)
+                if options.where is not None:
+                    records = list(filter(sieve.matches, records))
+            if options.since is not None or options.until is not None:
+                records = [one for one in records if one.timestamp in times and one.offset < stop]
+            if records and options.where is not None:
+                with user_errors():
+                    sieve.check_names()
+            records = records[:wanted]
+            shown: list[Shown] | None = None
+            try:
+                if registry or options.key_deserializer or options.value_deserializer:
+                    shown = []
+                    shown += (_deserialized(record, options, decoders) for record in records)
+            finally:  # The records before one that cannot be read are printed.
+                if poller_of(consumer).group is None:  # It commits nothing, so need not count.
+                    print_bytes(b"".join(lines_of(records, shown)))
+                else:
+                    print_polled(consumer, records, lines_of(records, shown))
+            count += len(records)
+            show(None, f"{counted(sieve.read_count, 'record')} read")
+            if options.follow:
+                continue
+            if end.is_reached(stop):
+                break
+            if sieve.read_count > read_before:
+                last_records = monotonic()
+            elif monotonic() - last_records > options.timeout:
+                late = (
+                    f"stopped before the end, after {counted(count, 'record')}: no more arrived "
+                    f"within {options.timeout:g} s"
+                )
+                raise TimeoutError(poller_of(consumer).core.outages.explain(late))
+
+
+def _deserialized(record: Record, options: Namespace, decoders: dict[str, Decoder]) -> Shown:
+    decoder = decoders.get(record.topic)
+    return (
+        printed_part(record, "key", options.key_deserializer, decoder),
+        printed_part(record, "value", options.value_deserializer, decoder),
+    )

@@ -1,0 +1,272 @@
+"""Decides when the records that a consumer has handed out are finished.
+
+An automatic commit may cover only finished records. A record counts as finished once the code that
+got it asks for more, unless an exception has ended its loop. That code is its *holder*. Each loop
+and each read is a holder of its own, so that several can share a consumer. All polls share one
+holder. The core keeps the first unfinished offsets of each holder. This module knows which thread
+or task, the *worker*, runs each holder.
+
+No commit passes an unfinished record, so a holder that is forgotten here would block the commits of
+its partitions. A step that fails in the core, as in a deserializer, leaves its holder without
+records.
+"""
+
+from __future__ import annotations
+
+import itertools
+import logging
+import threading
+import weakref
+from collections.abc import AsyncIterator, Generator, Iterator
+from functools import partial
+from typing import NamedTuple, Protocol
+
+from pabal import _core
+from pabal._client.consuming.loop_watch import (
+    AsyncLoop,
+    AsyncSteps,
+    Loop,
+    LoopWatch,
+    is_closed_by_error,
+)
+from pabal._client.consuming.offset_lookups import Partition
+from pabal._client.consuming.polled_records import PolledRecords
+from pabal._client.consuming.read_positions import finished, handed_out
+from pabal._client.interruptions import SignalMark
+
+__all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
+
+_log = logging.getLogger("pabal")
+_numbers = itertools.count()
+
+
+class Worker(Protocol):
+    """A thread or task that works on records."""
+
+    def is_alive(self) -> bool:
+        """Whether it is still running."""
+
+    def has_failed(self) -> bool:
+        """Whether its work is known to have been cut short."""
+
+    def has_succeeded(self) -> bool:
+        """Whether it is known to have ended without a failure."""
+
+
+class ThreadWorker(NamedTuple):
+    """A thread as a `Worker`."""
+
+    thread: threading.Thread
+
+    @staticmethod
+    def current() -> ThreadWorker:
+        """Return the worker of this thread."""
+        return ThreadWorker(threading.current_thread())
+
+    def is_alive(self) -> bool:
+        """Whether the thread is still running."""
+        return self.thread.is_alive()
+
+    def has_failed(self) -> bool:
+        """False, because Python does not record whether a thread ended with an exception."""
+        return False
+
+    def has_succeeded(self) -> bool:
+        """False, for the same reason."""
+        return False
+
+
+class Holder:
+    """The identity of a holder. Only its loop refers to it, so it is freed when the loop ends."""
+
+    def __init__(self) -> None:
+        self.number = next(_numbers)
+        # Whether `Holders` knows it. If not, its loop has to take its next record through Python,
+        # which calls `Holders.note`, instead of directly from the core.
+        self.is_noted = False
+        self.watch = LoopWatch()
+
+
+POLLS = Holder()
+
+
+class _Work(NamedTuple):
+    """A holder that may have unfinished records."""
+
+    holder: weakref.ref[Holder]
+    worker: Worker
+    watch: LoopWatch
+
+
+class Holders:
+    """The holders of one consumer that may have unfinished records.
+
+    `_core.Reader` uses `has_group`, `list_type`, `polled` and `mark_signals`.
+    """
+
+    def __init__(self, core: _core.Consumer, *, has_group: bool, repeats_failed_work: bool) -> None:
+        self._core = core
+        self._permit = core.permit
+        self.list_type = PolledRecords if repeats_failed_work else list
+        self.has_group = has_group
+        self._repeats_failed_work = repeats_failed_work
+        self._working: dict[int, _Work] = {}
+        self._last_asker = POLLS.number
+        self.polled: PolledRecords | None = None
+        self._is_repeat_expected = False
+        self.has_exception = False  # An exception is propagating while the consumer closes.
+        self.signals: SignalMark | None = None  # When the last records were handed out.
+
+    def watched(self, records: list[_core.Record]) -> list[_core.Record]:
+        """Return the records of a poll, in a list that tells `end` which were never seen."""
+        if not (records and self._repeats_failed_work):
+            return records
+        polled = self.polled = PolledRecords(records)
+        return polled
+
+    def watched_loop(
+        self, holder: Holder, steps: Generator[_core.Record, None, None]
+    ) -> Iterator[_core.Record]:
+        """Return the steps of a loop, so that an exception in it leaves its record unfinished."""
+        if not self._repeats_failed_work:
+            return steps
+        return Loop.over(steps, partial(_note_end, holder, self._permit))
+
+    def watched_async_loop(self, holder: Holder, steps: AsyncSteps) -> AsyncIterator[_core.Record]:
+        """Do the same for ``async for``."""
+        if not self._repeats_failed_work:
+            return steps
+        return AsyncLoop(steps, partial(_note_end, holder, self._permit))
+
+    def note(self, holder: Holder, worker: Worker) -> None:
+        """Note the holder and the worker that have just got records."""
+        self._permit.revoke()
+        self.mark_signals()
+        self._working[holder.number] = _Work(weakref.ref(holder), worker, holder.watch)
+        holder.is_noted = True
+
+    def mark_signals(self) -> None:
+        """Start counting signals anew, since earlier ones cannot have interrupted these records."""
+        if self.has_group and not (self.signals and self.signals.is_current()):
+            self.signals = SignalMark()
+
+    def permit_steps(self, holder: Holder, worker: Worker) -> None:
+        """Let the core serve this holder without calling Python, if it is the only holder."""
+        if len(self._working) == 1:
+            caller = worker.thread if isinstance(worker, ThreadWorker) else worker
+            self._permit.grant(holder.number, caller)
+
+    def expect_poll(self, worker: Worker) -> None:
+        """After an empty poll, let the core serve the worker's next poll, if there is no holder."""
+        if not (self._working or self.has_exception):
+            self._working[POLLS.number] = _Work(weakref.ref(POLLS), worker, POLLS.watch)
+            self.permit_steps(POLLS, worker)
+
+    def ask_for_more(self, asking: Holder, caller: Worker) -> None:
+        """Finish all records, except failed ones and those of loops that other workers are in."""
+        self._permit.revoke()
+        if self._last_asker not in self._working:
+            # A signal's handler may have raised between the taking of records and `note`. The
+            # program has never seen those records, so they are handed out again.
+            self._core.take_back(self._last_asker)
+        self._last_asker = asking.number
+        self.take_back_failed()
+        for number, work in tuple(self._working.items()):
+            holder, worker = work.holder(), work.worker
+            if worker != caller and holder not in (None, POLLS, asking) and worker.is_alive():
+                continue
+            has_moved_on = holder is asking and holder is not POLLS
+            is_in_doubt = not has_moved_on and self._watch_of(number).is_in_doubt
+            is_cut_short = worker != caller and worker.has_failed()
+            if (is_in_doubt or is_cut_short) and self._repeats_failed_work:
+                self._core.take_back(number)
+            self._core.finish(number, {})
+            self._working.pop(number, None)
+            if holder is not None:
+                holder.is_noted = False
+        asking.watch.has_failed, self.polled = False, None
+
+    def take_back_failed(self) -> None:
+        """Go back to the records of the loops that an exception has ended."""
+        for number in tuple(self._working):
+            if (watch := self._watch_of(number)).has_failed:
+                before = self._unfinished()
+                self._core.take_back(number)
+                watch.has_failed = False
+                if repeated := dict(before.items() - self._unfinished().items()):
+                    self._core.outages.report(
+                        f"an exception has ended a loop, so the consumer reads {_names(repeated)} "
+                        "again; to skip a record, catch its exception within the loop"
+                    )
+
+    def note_exit(self, error: BaseException | None) -> None:
+        """Leave all records unfinished if an exception has cut the work short."""
+        if error is None or (isinstance(error, GeneratorExit) and not is_closed_by_error(error)):
+            return
+        self.has_exception = True
+        self._is_repeat_expected = not isinstance(error, SystemExit)
+        self._permit.revoke()
+        self._working.clear()
+
+    def end(self, caller: Worker | None) -> None:
+        """Finish the records of the worker that closes the consumer, and of those that are done."""
+        if self.signals and self.signals.was_interrupted():
+            caller = None
+        for number, (_, worker, _) in tuple(self._working.items()) if caller else ():
+            is_polled, watch = number == POLLS.number, self._watch_of(number)
+            if self._repeats_failed_work and (watch.has_failed or watch.is_in_doubt):
+                self._is_repeat_expected |= watch.has_failed
+                continue
+            is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
+            if worker.has_succeeded() or (is_callers and not worker.has_failed()):
+                self._core.finish(number, self._unseen() if is_polled else {})
+        if self._repeats_failed_work and not self._is_repeat_expected:
+            self._report_repeats()
+
+    def _watch_of(self, number: int) -> LoopWatch:
+        if number == POLLS.number and self.polled is not None and self.polled.may_have_failed:
+            return self.polled.watch
+        return self._working.get(number, POLLS).watch  # Another thread may have removed it.
+
+    def _was_handed_over(self, poller: Worker) -> bool:
+        """Whether another thread has polled for this one, as with `asyncio.to_thread`."""
+        reader = self.polled.thread if self.polled else None
+        return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
+
+    def _report_repeats(self) -> None:
+        if repeated := self._unfinished():
+            _log.warning(
+                "the last records are not committed, because their work may be unfinished, so the "
+                "group will read %s again; if they are finished, call commit() before the end",
+                _names(repeated),
+            )
+
+    def _unfinished(self) -> dict[Partition, int]:
+        positions = {row.partition: row.offset for row in handed_out(self._core)}
+        return {
+            row.partition: row.offset
+            for row in finished(self._core)
+            if row.offset < positions.get(row.partition, row.offset)
+        }
+
+    def _unseen(self) -> dict[tuple[str, int], int]:
+        """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
+        passed = {row.partition: row.offset for row in finished(self._core)}
+        firsts: dict[tuple[str, int], int] = {}
+        for record in self.polled.unseen() if self.polled else ():
+            partition = record.topic, record.partition
+            if record.offset >= passed.get(partition, 0):
+                firsts[partition] = min(record.offset, firsts.get(partition, record.offset))
+        return firsts
+
+
+def _note_end(holder: Holder, permit: _core.StepPermit, error: type[BaseException] | None) -> None:
+    holder.watch.note_end(error)
+    if holder.watch.has_failed:  # The core must not finish the record in a step of its own.
+        holder.is_noted = False
+        permit.revoke()
+
+
+def _names(offsets: dict[Partition, int]) -> str:
+    names = [f"{topic}-{index} from offset {at}" for (topic, index), at in sorted(offsets.items())]
+    return ", ".join(names[:3]) + (" and more" if len(names) > 3 else "")

@@ -1,0 +1,1 @@
+"""The producer, blocking and for asyncio, and its parts."""

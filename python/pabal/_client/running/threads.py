@@ -1,0 +1,97 @@
+"""The workers of a run whose function is a plain one."""
+
+from __future__ import annotations
+
+import queue
+import threading
+from contextvars import copy_context
+from typing import Any, Literal
+
+from pabal._base.real_time import monotonic
+from pabal._client.running.dispatcher import Dispatcher
+from pabal._client.running.results import wait_for_result
+from pabal._client.running.work import TURN_SECONDS, Function, ends_run
+from pabal._client.turns import RunWorker
+from pabal._core import Sends, current_sends
+from pabal._host import greenlets
+
+
+class Threads:
+    """Daemon threads, because Python cannot end one that hangs. They start when they are needed."""
+
+    def __init__(self, function: Function, concurrency: int, run: Dispatcher[Any]) -> None:
+        self._function = function
+        self._most = concurrency
+        self._run = run
+        self._calling = run.work.calls
+        self._context = copy_context()
+        # gevent may have replaced this class since the import.
+        self._calls: queue.SimpleQueue[bool] = queue.SimpleQueue()  # False ends a thread.
+        self._counting = threading.Lock()
+        self._idle_count = 0  # Less the calls that no thread has taken yet.
+        self._count = 0
+
+    def start(self) -> None:
+        """Wake an idle thread, or start a new one."""
+        with self._counting:
+            # If there are enough threads, one of them is about to become idle.
+            if is_new := self._idle_count <= 0 and self._count < self._most:
+                self._count += 1
+            else:
+                self._idle_count -= 1
+        if is_new:
+            context = self._context.copy()
+            threading.Thread(
+                target=context.run, args=(self._serve,), name="pabal-job", daemon=True
+            ).start()
+        self._calls.put(True)
+
+    def cancel(self, item: object) -> None:
+        """Allow another thread in place of the item's."""
+        self._most += 1
+
+    def close(self) -> None:
+        """Let each thread end after its call."""
+        self._calls.put(False)
+
+    def _serve(self) -> None:
+        while self._calls.get():
+            with self._run.working() as worker:
+                self._work(worker)
+            with self._counting:
+                self._idle_count += 1
+        self._calls.put(False)
+
+    def _work(self, worker: RunWorker) -> None:
+        run, is_greenlet = self._run, greenlets.are_threads()
+        turn_ends = monotonic() + TURN_SECONDS
+        current_sends.set(sends := Sends())
+        item = run.next(worker)
+        while item is not None:
+            if (outcome := copy_context().run(self._call, item, sends)) == "sent":
+                current_sends.set(sends := Sends())
+            if is_greenlet and monotonic() > turn_ends:
+                greenlets.give_way()
+                turn_ends = monotonic() + TURN_SECONDS
+            if outcome != "goes on":
+                item = run.next(worker)
+
+    def _call(self, item: object, sends: Sends) -> Literal["goes on", "sent", None]:
+        run, calls, failure = self._run, self._calling, None
+        try:
+            if (argument := calls.prepare(item)) is None:
+                return None
+            if (result := self._function(argument)) is not None:
+                wait_for_result(result)
+        except BaseException as error:
+            failure = error
+            if ends_run(error):
+                run.fail(error)
+        sent = sends or None
+        if failure is None and sent is None and calls.move_on(item):
+            return "goes on"
+        try:
+            calls.conclude(item, failure, sent)
+        except BaseException as error:
+            run.fail(error)
+        return None if sent is None else "sent"

@@ -1,0 +1,1 @@
+"""Turns Python's values into the bytes of keys and values, and back."""

@@ -1,0 +1,61 @@
+"""Which topics are the input of a group, and which of their records it has skipped."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from typing import NamedTuple
+
+from pabal._base.arguments import LOG_START
+from pabal._base.local_clusters import KnownClients
+from pabal._client import requests
+from pabal._client.requests import Client
+from pabal._protocol.descriptions import TopicPartition
+
+__all__ = ["Skip", "changelogs", "skipped"]
+
+
+class Skip(NamedTuple):
+    """Where a group began to fetch, and whether the test has waited for that before it wrote."""
+
+    offset: int
+    is_expected: bool
+
+
+def changelogs(
+    client: Client, group_id: str, topics: Collection[str], known: KnownClients | None
+) -> set[str]:
+    """Return those of these topics without commits in which the group keeps its own state.
+
+    Such a topic is compacted, and a member writes it. Where the brokers cannot tell the writer, the
+    name does: Quix Streams, Faust and Kafka Streams put the group's id and "changelog" into it.
+    """
+    has_id = re.compile(rf"(?<![^\W_]){re.escape(group_id)}(?![^\W_])").search
+    own = [
+        topic
+        for topic in topics
+        if (known and known.is_written_by(topic, group_id))
+        or ("changelog" in topic and has_id(topic))
+    ]
+    settings = (
+        requests.configs.values(client, "topic", own, ["cleanup.policy"]).found if own else {}
+    )
+    return {topic for topic, values in settings.items() if "compact" in values["cleanup.policy"]}
+
+
+def skipped(
+    client: Client, group_id: str, commits: Mapping[TopicPartition, int], known: KnownClients
+) -> dict[TopicPartition, Skip]:
+    """Return the partitions in which the group began to fetch behind records."""
+    described = requests.topics.describe_each(client, {topic for topic, _ in commits}).all()
+    firsts = {
+        TopicPartition(topic, index): first
+        for topic, index in commits
+        if (first := known.first_offset(group_id, described[topic].id, index))
+    }
+    starts = requests.offsets.at(client, firsts, LOG_START).all() if firsts else {}
+    return {
+        at: Skip(firsts[at], known.was_awaited(group_id, described[at.topic].id, at.partition))
+        for at, start in starts.items()
+        if start < firsts[at]
+    }

@@ -1,0 +1,26 @@
+"""Folders and files that only their user can read."""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+
+from pabal._host.durability import make_folder
+
+__all__ = ["make_private_folder", "write_private"]
+
+
+def make_private_folder(path: Path) -> None:
+    """Create a folder and its missing parents durably, closed to other users.
+
+    A folder that exists keeps its mode, so that its owner can share it.
+    """
+    make_folder(path, 0o700)
+
+
+def write_private(path: Path, content: str) -> Path:
+    """Replace a file in one step by one that only this user can read, and return its path."""
+    descriptor, partial = tempfile.mkstemp(dir=path.parent)
+    with open(descriptor, "w", encoding="utf-8") as file:
+        file.write(content)
+    return Path(partial).replace(path)

@@ -1,0 +1,98 @@
+"""Whether a share group has work left, which a worker cannot see in its own fetches."""
+
+from __future__ import annotations
+
+import logging
+
+from pabal import errors
+from pabal._base.real_time import backoff, monotonic
+from pabal._client import requests
+from pabal._queues.client import QueueClient
+from pabal._queues.setting_names import START
+from pabal.admin._admin import client_of
+from pabal.admin._internal_topics.clients import Clients
+
+_FIRST_WAIT = 0.005
+_LONGEST_WAIT = 0.5
+_CHECK_SECONDS = 5.0  # No job is taken meanwhile.
+_FETCH_SECONDS = 2.0  # Of polling, in which the first fetch of an assigned partition arrives.
+
+_log = logging.getLogger("pabal")
+
+
+class Backlog:
+    """The unfinished jobs of a group: those that wait, that run elsewhere, or that are delayed."""
+
+    def __init__(self, queue: QueueClient) -> None:
+        self._queue = queue
+        self._clients: Clients | None = None
+        self._checks = 0
+        self._assigned_at: dict[tuple[str, int], float] = {}
+
+    def wait(self) -> float:
+        """Return how many seconds to poll before the next check."""
+        return backoff(self._checks + 1, _FIRST_WAIT, _LONGEST_WAIT)
+
+    def is_empty(self) -> bool:
+        """Return whether every job in the queue's topics is known to be finished."""
+        self._checks += 1
+        try:
+            return self._queue.settle(_LONGEST_WAIT) and self._has_no_lag()
+        except errors.KafkaError as error:
+            if not (error.retriable or isinstance(error, errors.BrokerNotAvailableError)):
+                raise
+            self._assigned_at.clear()
+            return False  # The polls in between report an outage that lasts.
+
+    def _has_no_lag(self) -> bool:
+        clients = self._clients = self._clients or self._queue.connect(_CHECK_SECONDS)
+        # The ends come first, so that a job that arrives in between has a lag.
+        ranges = {
+            partition: ends
+            for topic in self._queue.topics
+            for partition, ends in _ranges(clients, topic).items()
+        }
+        try:
+            offsets = requests.group_offsets.starts(
+                client_of(clients.admin).within(clients.timeout), self._queue.group
+            )
+        except errors.GroupIdNotFoundError:
+            offsets = {}
+        lags = {(topic, index): one.unfinished for (topic, index), one in offsets.items()}
+        if any(lags.get(partition, -1) > 0 for partition in ranges):
+            return False
+        # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
+        # until it has decided on a job there.
+        unknown = [partition for partition in ranges if lags.get(partition, -1) < 0]
+        if (self._queue.group_settings or {}).get(START) == "earliest":
+            return all(ranges[partition][0] == ranges[partition][1] for partition in unknown)
+        # Any other group would skip the jobs that are sent before its first fetch.
+        return not unknown or self._were_fetched(clients, unknown)
+
+    def _were_fetched(self, clients: Clients, partitions: list[tuple[str, int]]) -> bool:
+        """Apache Kafka does not tell, so it is enough that they have been assigned for a while."""
+        try:
+            members = clients.admin.describe_group(self._queue.group).members
+        except errors.GroupIdNotFoundError:
+            members = ()
+        now = monotonic()
+        self._assigned_at = {
+            partition: self._assigned_at.get(partition, now)
+            for member in members
+            for partition in member.assignment
+        }
+        return all(now - self._assigned_at.get(one, now) >= _FETCH_SECONDS for one in partitions)
+
+    def close(self) -> None:
+        """Close the connection."""
+        if self._clients is not None:
+            self._clients.close()
+
+
+def _ranges(clients: Clients, topic: str) -> dict[tuple[str, int], tuple[int | None, int | None]]:
+    if not clients.has_topic(topic):
+        _log.warning("topic %s does not exist, so it counts as empty", topic)
+        return {}
+    starts = clients.admin.list_offsets(topic, "earliest")
+    ends = clients.admin.list_offsets(list(starts))
+    return {partition: (start, ends[partition]) for partition, start in starts.items()}

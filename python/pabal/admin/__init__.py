@@ -1,0 +1,1 @@
+"""The administrator's client: topics, settings, records, groups, security and the cluster."""

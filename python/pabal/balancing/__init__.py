@@ -1,9 +1,0 @@
-"""Spreads replicas and leaders over brokers and racks, on pabal and on Apache Kafka.
-
-`pabal.Cluster.balance` and ``pabal balance`` are built on this.
-"""
-
-from pabal.balancing.mover import Move, Progress
-from pabal.balancing.plan import Load, Plan, cancel_moves, plan_balance
-
-__all__ = ["Load", "Move", "Plan", "Progress", "cancel_moves", "plan_balance"]

@@ -1,0 +1,11 @@
+"""Faults between an application and its brokers, and the log of the application's requests.
+
+The calls that set faults are methods of `pabal.Cluster`, such as `pabal.Cluster.fail`.
+"""
+
+from pabal.cluster._faults.application import Application
+from pabal.cluster._faults.fault import Fault, NeverFiredError
+from pabal.cluster._faults.requests import Request, Requests
+from pabal.cluster._faults.supervisor import ApplicationError
+
+__all__ = ["Application", "ApplicationError", "Fault", "NeverFiredError", "Request", "Requests"]

@@ -1,0 +1,223 @@
+"""Writes topics into files of JSON lines or CSV.
+
+Text has no footer, so a hidden file holds the offset at which the newest file ends, and the topic's
+id. It is written first, and named after the text's hash: the hidden file of an attempt that failed
+is never read.
+"""
+
+from __future__ import annotations
+
+import csv
+import hashlib
+import io
+import re
+from abc import abstractmethod
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from pabal._protocol.records import Record, TopicPartition
+from pabal.connect._api import ConfigError
+from pabal.connect._sinks.files import FileSink
+from pabal.connect._sinks.targets import METADATA, blocking, without_metadata_names
+from pabal.connect._sinks.values import check_column_count, check_column_name
+from pabal.tables._rows.changes import Change, Row
+from pabal.tables._rows.decoding import NotARow, decode, key_text
+from pabal.tables._rows.json_values import to_json, to_text
+
+Line = TypeVar("Line")
+
+
+@dataclass(kw_only=True)
+class _TextSink(FileSink, Generic[Line]):
+    metadata: bool = False
+    batch_records: int = 100_000
+
+    @abstractmethod
+    def line_of(self, record: Record) -> Line:
+        """Return a record's line, or raise a `ValueError`."""
+
+    @abstractmethod
+    def text_of(self, topic: str, lines: Sequence[Line]) -> bytes:
+        """Return the content of a file."""
+
+    def continue_after(self, topic: str, text: bytes) -> None:
+        """Take from an earlier file what the next one needs."""
+
+    def open(self) -> None:
+        super().open()
+        self._offset_files: dict[TopicPartition, str] = {}
+
+    def resume(self, partition: TopicPartition, name: str) -> int:
+        text = self.store.read(name)
+        self.continue_after(partition.topic, text)
+        self._offset_files[partition] = _offset_file(name, text)
+        try:
+            next_offset, self.stored_ids[partition] = self._end_in(self._offset_files[partition])
+        except OSError as error:
+            raise OSError(
+                f"cannot tell at which offset {name} ends: {error}; if the file was edited or "
+                "its hidden file was removed, restore them or choose another path"
+            ) from None
+        return next_offset
+
+    def _end_in(self, offset_file: str) -> tuple[int, str]:
+        offset, _, topic_id = self.store.read(offset_file).decode().strip().partition(" ")
+        return int(offset), topic_id
+
+    def write(self, records: Sequence[Record]) -> None:
+        lines: dict[tuple[str, int], list[Line]] = {}
+        ends = {(record.topic, record.partition): record.offset + 1 for record in records}
+        for record in records:
+            try:
+                line = self.line_of(record)
+            except ValueError as error:
+                self.context.reject(record, str(error))
+            else:
+                lines.setdefault((record.topic, record.partition), []).append(line)
+        for place, group in lines.items():
+            self._add_text(TopicPartition(*place), self.text_of(place[0], group), ends[place])
+
+    def _add_text(self, partition: TopicPartition, text: bytes, next_offset: int) -> None:
+        offset_file = _offset_file(self.next_name(partition), text)
+        topic_id = self.context.topic_ids.get(partition.topic, "")
+        with blocking([partition]):
+            while not self.store.create(offset_file, f"{next_offset} {topic_id}\n".encode()):
+                # An earlier attempt had the same lines; only refused records lie between the ends.
+                earlier_offset, earlier_id = self._end_in(offset_file)
+                if earlier_id == topic_id:
+                    next_offset = earlier_offset
+                    break
+                self.store.delete(offset_file)
+        self.add_file(partition, text, next_offset)
+        if partition in self._offset_files:
+            self.store.delete(self._offset_files[partition])
+        self._offset_files[partition] = offset_file
+
+    def row_of(self, record: Record, change: Change) -> Row:
+        """Return the fields of a record's line."""
+        added: Row = {}
+        if self.metadata:
+            key = None if record.key is None else key_text(record.key)
+            place = (record.topic, record.partition, record.offset, record.timestamp, key)
+            added.update(zip(METADATA, place, strict=False))
+        if change.operation:
+            added["_op"] = change.operation
+        if change.unchanged:
+            added["_unchanged"] = change.unchanged
+        row = change.logged_row()
+        if change.row is None and not row and record.key is not None:
+            added["_key"] = key_text(record.key)
+        return without_metadata_names(row) | added if added else row
+
+
+def _offset_file(name: str, text: bytes) -> str:
+    folder, _, file = name.rpartition("/")
+    return f"{folder}/.{file}.{hashlib.sha256(text).hexdigest()[:32]}.offset"
+
+
+@dataclass(kw_only=True)
+class JsonLinesSink(_TextSink[bytes]):
+    """Writes topics into files with one JSON value per line, exactly once.
+
+    `FileSink` and `Location` have more settings.
+
+    Parameters
+    ----------
+    metadata : bool
+        Whether rows get their record's topic, partition, offset, timestamp and key.
+
+    Examples
+    --------
+    >>> JsonLinesSink("archive", batch_seconds=60).suffix
+    '.jsonl'
+    """
+
+    suffix = ".jsonl"
+
+    def line_of(self, record: Record) -> bytes:
+        try:
+            change = decode(record.key, record.value, record.headers, lazy_key=True)
+        except NotARow:
+            if self.metadata or record.value is None:
+                raise
+        else:
+            if self.metadata or change.operation or change.unchanged or change.had_schema:
+                return to_json(self.row_of(record, change)).encode()
+            if b"\\u" in record.value:
+                to_json(change.row).encode()  # Half a surrogate pair makes readers refuse the file.
+        return b" ".join(record.value.splitlines())
+
+    def text_of(self, topic: str, lines: Sequence[bytes]) -> bytes:
+        return b"\n".join([*lines, b""])
+
+
+@dataclass(kw_only=True)
+class CsvSink(_TextSink[dict[str, bytes]]):
+    """Writes topics into CSV files with a header line, exactly once.
+
+    Null is an empty field, and an empty string is ``""``, as is the null of a single column. New
+    columns are added at the end.
+    `FileSink` and `Location` have more settings.
+
+    Parameters
+    ----------
+    delimiter : str
+        The character between fields.
+    metadata : bool
+        Whether rows get their record's topic, partition, offset, timestamp and key.
+
+    Examples
+    --------
+    >>> CsvSink("exports", delimiter=";").suffix
+    '.csv'
+    """
+
+    delimiter: str = ","
+
+    suffix = ".csv"
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if len(self.delimiter) != 1 or self.delimiter in '"\r\n':
+            raise ConfigError(
+                f"invalid delimiter {self.delimiter!r}: expected one character, "
+                "other than a quote or a line break"
+            )
+        self._special = re.compile(f'["\r\n{re.escape(self.delimiter)}]')
+        self._headers: dict[str, dict[str, bytes]] = {}  # The columns of each topic, also quoted.
+
+    def continue_after(self, topic: str, text: bytes) -> None:
+        lines = io.TextIOWrapper(io.BytesIO(text), "utf-8", newline="")
+        self._add_columns(topic, next(csv.reader(lines, delimiter=self.delimiter), []))
+
+    def line_of(self, record: Record) -> dict[str, bytes]:
+        change = decode(record.key, record.value, record.headers, lazy_key=True)
+        if not (row := self.row_of(record, change)):
+            raise ValueError("the record has no fields")
+        for name, kind in change.types.items():
+            if kind == "variant" and isinstance(row.get(name), str):
+                row = row | {name: to_json(row[name])}  # "1" must differ from 1.
+        line = {name: self._field(value) for name, value in row.items() if value is not None}
+        self._add_columns(record.topic, row)
+        return line
+
+    def text_of(self, topic: str, lines: Sequence[dict[str, bytes]]) -> bytes:
+        header, join = self._headers[topic], self.delimiter.encode().join
+        rows = (join([line.get(name, b"") for name in header]) for line in (header, *lines))
+        return b"".join((row or b'""') + b"\n" for row in rows)  # Readers skip an empty line.
+
+    def _add_columns(self, topic: str, names: Iterable[str]) -> None:
+        header = self._headers.setdefault(topic, {})
+        if new := [name for name in names if name not in header]:
+            check_column_count(len(header) + len(new))
+            for name in new:
+                check_column_name(name)
+            header.update({name: self._field(name) for name in new})
+
+    def _field(self, value: object) -> bytes:
+        # Before Python 3.12, the module csv writes None and an empty string alike.
+        text = to_text(value)
+        if not text or self._special.search(text):
+            text = '"' + text.replace('"', '""') + '"'
+        return text.encode()

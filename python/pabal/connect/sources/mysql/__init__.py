@@ -1,9 +1,0 @@
-"""The source for MySQL and MariaDB.
-
-It reads the binary log itself. The library mysql-replication reconnects unasked, skips events that
-it does not know, and changes some values (an empty SET, the year 0), all of which break exactness.
-"""
-
-from pabal.connect.sources.mysql.source import MysqlSource
-
-__all__ = ["MysqlSource"]

@@ -1,5 +1,0 @@
-"""The source for PostgreSQL."""
-
-from pabal.connect.sources.postgres.source import PostgresSource
-
-__all__ = ["PostgresSource"]

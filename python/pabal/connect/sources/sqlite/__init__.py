@@ -1,5 +1,0 @@
-"""The source for SQLite. Triggers write each change into a table, in the writer's transaction."""
-
-from pabal.connect.sources.sqlite.source import SqliteSource
-
-__all__ = ["SqliteSource"]

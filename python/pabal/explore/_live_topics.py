@@ -1,0 +1,68 @@
+"""`examine`: the keys of a topic that exists, or of one that is planned."""
+
+from __future__ import annotations
+
+from pabal._base.guesses import checking_keywords
+from pabal._client.serializing.serializers import Format, Serializer
+from pabal._client.settings import Partitioner, PartitionerName
+from pabal._partitioning.backlogs import TO_THE_END
+from pabal._partitioning.examination import LIMIT, Examination, examination_of, examined
+from pabal._partitioning.key_sources import Key, Weight, tally_of
+from pabal._partitioning.placing import count_of, place
+from pabal.cluster._topic import Topic, admin_of, scan_of
+
+__all__ = ["examine", "readable"]
+
+
+@checking_keywords
+def examine(
+    topic: object,
+    partitions: int | None = None,
+    *,
+    key: Key = None,
+    weight: Weight = None,
+    partitioner: PartitionerName | Partitioner | None = None,
+    key_serializer: Serializer | Format | None = None,
+    limit: int = LIMIT,
+) -> Examination:
+    """Find a topic's hot keys, its partitioner, and the keys that lie in several partitions.
+
+    It only reads, and works on any Kafka.
+
+    Parameters
+    ----------
+    topic : Topic
+        Such as ``cluster.topic("orders")``. Any other data of `spread` is examined as the topic
+        that it would make.
+    partitions : int, optional
+        A new total. The result then has the groups with unread records of keys that would move.
+        For other data than a topic, it is the number of partitions.
+    key, weight, key_serializer
+        As for `spread`. With ``key``, it shows whether the records with equal fields lie together.
+    partitioner : str or callable, optional
+        That of the producers from now on; by default the one that is found, or else ``"java"``.
+    limit : int
+        About the most records to read. A larger topic is sampled at both ends of each partition.
+
+    Examples
+    --------
+    >>> orders = cluster.create_topic("orders", partitions=3)
+    >>> _ = orders.write(range(50), keys=range(50), partitioner="confluent-kafka")
+    >>> examine(orders)
+    orders: 50 records with 50 keys in 3 partitions
+    The busiest partition has ...% of them.
+    The placement fits CRC-32. That is the default of librdkafka and confluent-kafka.
+    No key lies in several partitions.
+    """
+    if isinstance(topic, Topic):
+        scan = scan_of(topic, TO_THE_END.copy())
+        return examination_of(admin_of(topic), scan, partitions, partitioner, limit, key, weight)
+    if isinstance(topic, str) and key is None:
+        raise TypeError("topic must be a cluster.topic(name), not str; a file needs key=")
+    tallied = tally_of(topic, key, weight, key_serializer)
+    return examined(tallied, place(tallied, count_of(tallied, partitions), partitioner))
+
+
+def readable(data: object) -> object:
+    """Return the user's data as `tally_of` takes it."""
+    return scan_of(data, {}) if isinstance(data, Topic) else data

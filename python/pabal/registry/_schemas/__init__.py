@@ -1,0 +1,1 @@
+"""Serializes by the schemas of Avro, Protobuf and JSON Schema."""

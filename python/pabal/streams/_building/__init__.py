@@ -1,0 +1,1 @@
+"""Turns the calls of a program into its steps, and checks them."""

@@ -1,0 +1,1 @@
+"""Reads rows from files of CSV and JSON lines, and saves them as files."""

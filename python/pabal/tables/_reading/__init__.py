@@ -1,0 +1,1 @@
+"""Reads a topic as rows, frames or an Arrow stream."""

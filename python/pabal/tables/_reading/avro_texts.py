@@ -1,0 +1,86 @@
+"""Turns the Avro in a batch of keys or values into JSON objects, without a Python object each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Set
+from contextlib import suppress
+from copy import copy
+from typing import Any, NamedTuple
+
+from pabal.registry._client import RegistryClient, RegistryError
+from pabal.registry._schemas.avro_bytes import is_bytes
+from pabal.tables._rows.arrow_types import pa, pc
+from pabal.tables._rows.avro_defaults import AvroDefaults
+from pabal.tables._rows.avro_plan import AvroPlan, Defaults
+from pabal.tables._rows.column_types import Type, structure_of
+from pabal.tables._rows.registry_formats import Part, frame_in
+
+
+class Texts(NamedTuple):
+    """The JSON objects of those rows of a batch that have one type."""
+
+    rows: Any  # A truth value for each row of the batch.
+    objects: Any
+    type: Type
+    failures: dict[int, str]  # By the row in the batch.
+
+
+class AvroTexts:
+    """The schemas that have appeared so far. Each lends its `defaults` to its other versions."""
+
+    def __init__(
+        self, part: Part, registry: str | RegistryClient, topic: str, fields: Set[str]
+    ) -> None:
+        self._part = part
+        self._registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self._versions = AvroDefaults(self._registry, f"{topic}-{part}", fields)
+        self._seen: set[bytes] = set()
+        self._schemas: dict[bytes, Any] = {}  # By the prefix with their id.
+        self._plans: dict[bytes, AvroPlan] = {}
+        self.defaults: Defaults = {}
+
+    def __deepcopy__(self, memo: object) -> AvroTexts:
+        twin = copy(self)  # The registry and the plans cannot be copied, and do not change.
+        twin._seen, twin._schemas, twin._plans = {*self._seen}, {**self._schemas}, {**self._plans}
+        return twin
+
+    def read(self, data: Any) -> Iterator[Texts]:
+        """Yield the objects of each Avro schema. Other formats and unknown ids are left out."""
+        prefixes = pc.binary_slice(data, 0, 5)
+        if (has_guid := pc.starts_with(prefixes, "\1")).true_count:
+            prefixes = pc.if_else(has_guid, pc.binary_slice(data, 0, 17), prefixes)
+        present = prefixes.unique().drop_null().to_pylist()
+        self._learn(present)
+        for prefix in filter(self._plans.__contains__, present):
+            rows = pc.equal(prefixes, pa.scalar(prefix, data.type)).fill_null(False)
+            yield self._texts(data.filter(rows) if rows.false_count else data, rows, prefix)
+
+    def _texts(self, values: Any, rows: Any, prefix: bytes) -> Texts:
+        plan = self._plans[prefix]
+        offsets, content, reasons = plan.json.of_array(values, len(prefix))
+        buffers = [None, pa.py_buffer(offsets), pa.py_buffer(content)]
+        texts, kind = pa.Array.from_buffers(values.type, len(values), buffers), plan.type
+        if (is_null := pc.starts_with(texts, "null")).true_count:
+            texts = pc.if_else(is_null, None, texts)
+        if self._part == "key" or kind.kind != "structure":
+            start, end, joint = pa.array([f'{{"{self._part}":', "}", ""], texts.type)
+            texts = pc.binary_join_element_wise(start, texts, end, joint)
+            kind = structure_of({self._part: kind})
+        indexes = pc.indices_nonzero(rows).to_pylist() if reasons else []
+        hint = f"; {self._part}_deserializer= chooses another format"
+        return Texts(rows, texts, kind, {indexes[at]: why + hint for at, why in reasons.items()})
+
+    def _learn(self, prefixes: list[bytes]) -> None:
+        for prefix in prefixes:
+            if prefix not in self._seen and (frame := frame_in(prefix)) and frame[0]:
+                with suppress(RegistryError):  # `RowDecoder` reports it for each record.
+                    if self._registry.schema(frame[0]).schema_type == "AVRO":
+                        schema = self._versions.schema(frame[0])
+                        self._schemas |= {} if is_bytes(schema) else {prefix: schema}
+                self._seen.add(prefix)
+        if len(self._plans) == len(self._schemas):
+            return
+        # The highest id is the newest.
+        self.defaults = self._versions.of_frame(map(self._schemas.get, sorted(self._schemas)))
+        for prefix, parsed in self._schemas.items():
+            self._plans[prefix] = AvroPlan(parsed, for_frames=True, added=self.defaults)

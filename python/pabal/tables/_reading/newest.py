@@ -1,0 +1,225 @@
+"""Finds the offsets for ``latest=True``.
+
+The core compares keys by their values. The topic is read again if a late record changes what
+earlier keys mean, for example by declaring their type.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Generator
+from contextlib import closing, suppress
+from functools import partial
+
+from pabal import _core
+from pabal._base.plurals import counted
+from pabal._client.producing.partitioners import key_partitioner
+from pabal._client.serializing.object_contents import as_data
+from pabal._client.serializing.serializers import SerializationError
+from pabal._protocol.records import Record
+from pabal.errors import PabalError
+from pabal.tables._reading.decoding import RowDecoder, text_or_bytes
+from pabal.tables._rows.decoding import is_from_connect, is_from_source, unwrapped
+from pabal.tables._rows.json_values import from_json
+from pabal.tables._rows.key_schemas import KeyHistory, KeySchema
+from pabal.tables._rows.keys import KeyValues, Recipe, is_read_by_core, parsed_key, row_identity
+from pabal.tables._rows.layout import DESCRIBING, FRAME, Layout
+from pabal.tables._rows.registry_formats import SCHEMA_IDS
+from pabal.tables._rows.unwrapping import Unwrapper, debezium_operation
+from pabal.tables._search.declarations import layout_if_valid
+from pabal.tables._writing.growth import growth_in
+
+Read = Callable[[], Generator[_core.RecordList, None, None]]
+_Identify = Callable[[Record], bytes | None]
+
+_HEADERS = [*DESCRIBING - {FRAME}, SCHEMA_IDS["key"]]
+_AMBIGUOUS = (
+    'latest=True cannot tell whether a key like 1 replaces one like {"id":1}, because the keys of '
+    'the topic name different fields: pass key_deserializer="bytes" to compare their bytes'
+)
+_SAMPLE_COUNT = 400
+# For so long after a topic has grown, a producer may use the earlier number of partitions.
+_STALE_MS = 10 * 60_000
+_NO_KEY = "is null, so latest=True cannot tell which record it replaces"
+_TRUNCATED = (
+    "is null, because the table was truncated: latest=True keeps the earlier rows unless since= "
+    "is a later time"
+)
+
+
+def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
+    """Return the core's table of the current rows."""
+    unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
+    keys = _Keys(decoder, values := KeyValues())
+    while True:
+        newest = _core.NewestRecords(_HEADERS, keys.identifier)
+        decoder.misfits.clear()
+        with closing(read()) as lists:
+            for records in lists:
+                changes = records if decoder.ignores_envelopes else unwrap(records)
+                for record in newest.add(records, changes):
+                    _refuse_keyless(record, decoder)
+        if not keys.revise():
+            decoder.misfits.report()
+            if values.is_ambiguous:
+                raise PabalError(_AMBIGUOUS)
+            if doubt := keys.doubt():
+                raise PabalError(
+                    f"{doubt}. Take a new snapshot, and read from its start with since=; if the "
+                    'keys are those of several tables, pass key_deserializer="bytes"'
+                )
+            return newest
+
+
+def current_offsets(
+    newest: _core.NewestRecords, decoder: RowDecoder, partition_count: Callable[[], int]
+) -> _core.OffsetSet:
+    """Return the offsets of the current rows, or raise if nothing orders two versions of one."""
+    places = newest.spread_keys(_SAMPLE_COUNT)
+    if places and (growth := growth_in(places, partition_count())):
+        overlap = _STALE_MS if growth.is_certain else 2**62
+        newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
+    offsets, ties = newest.result()
+    if ties:
+        first, first_offset, second, second_offset = ties[0]
+        raise PabalError(
+            f"latest=True cannot tell the current row of {counted(len(ties), 'key')} in "
+            f"{decoder.topic}, whose last records in two partitions have the same timestamp, or "
+            f"times that may not be those of their writing, such as offset {first_offset} of "
+            f"partition {first} and offset {second_offset} of partition {second}: write these rows "
+            "again, or choose one with partition="
+        )
+    return offsets
+
+
+def _refuse_keyless(record: Record, decoder: RowDecoder) -> None:
+    reason = _NO_KEY
+    with suppress(ValueError):
+        if b'"t"' in (value := record.value or b"") and debezium_operation(from_json(value)) == "t":
+            reason = _TRUNCATED
+    decoder.misfits.add(record.topic, record.partition, record.offset, "key", reason)
+
+
+def _identity(record: Record) -> bytes | None:
+    try:
+        return row_identity(record.key, record.value, record.headers)
+    except (ValueError, LookupError) as error:
+        reason = f"does not tell latest=True which row it replaces: {error}"
+        position = record.partition, record.offset
+        raise SerializationError(record.topic, "value", reason, *position) from None
+
+
+class _Keys:
+    """Tells the core how to compare each kind of record, judging by the records read so far."""
+
+    def __init__(self, decoder: RowDecoder, values: KeyValues) -> None:
+        self._decoder = decoder
+        self._values = values
+        self._is_plain: dict[object, bool] = {}  # For each format, whether the core can read it.
+        self._texts: set[object] = set()  # The formats of texts that only look like JSON.
+        self._histories: defaultdict[str, KeyHistory] = defaultdict(KeyHistory)  # By table.
+        self._is_outdated = False
+        self._has_plain_rows = False
+        self._has_compared_bytes = False
+        self._decoded: dict[object, bytes | None] = {}
+
+    def identifier(
+        self, record: Record, shape: bytes
+    ) -> tuple[_Identify | None, Recipe | None, bool]:
+        """Return how to identify such records, and whether they are change records.
+
+        They are identified by the function, by the recipe, or else by the bytes of the key.
+        """
+        is_change = self._is_change(record)
+        return *self._comparison(record, shape, is_change=is_change), is_change
+
+    def doubt(self) -> str:
+        """Return how the keys of change records differ, unless their source repairs old rows."""
+        doubts = (one.doubt(self._decoder.topic, "latest=True") for one in self._histories.values())
+        return next(filter(None, doubts), "") if self._has_plain_rows else ""
+
+    def _comparison(
+        self, record: Record, shape: bytes, *, is_change: bool
+    ) -> tuple[_Identify | None, Recipe | None]:
+        layout = layout_if_valid(record)
+        if layout.row_key or record.key is None:
+            return _identity if layout.row_key else None, None
+        key, form = self._key_of(record), (shape, _schema_id(record))
+        is_known = form in self._is_plain
+        is_plain = self._is_plain.setdefault(form, self._is_spelled_out(key, record.key))
+        if isinstance(key, dict | list) and self._is_text_field(record, layout):
+            self._is_outdated |= is_known and form not in self._texts
+            self._texts.add(form)
+        if form in self._texts:
+            return None, None
+        schema = KeySchema.of(record.key)
+        if is_change and not isinstance(key, bytes):
+            self._histories[schema.name].add(key, schema)
+        self._values.learn(key, Layout() if record.value is None else layout, schema)
+        if record.value is not None and not self._has_plain_rows:
+            self._has_plain_rows = not (layout.is_table or self._is_from_source(record))
+        if not self._compares_values():
+            self._has_compared_bytes = True
+            return None, None
+        if not is_plain:
+            return partial(self._value_of, schema), None
+        return None, self._values.recipe(key, schema)
+
+    def revise(self) -> bool:
+        """End a pass, and return whether it has to be repeated with what is known now."""
+        was_wrong = self._is_outdated or (self._has_compared_bytes and self._compares_values())
+        self._is_outdated, self._has_compared_bytes, self._decoded = False, False, {}
+        return self._values.revise() or was_wrong
+
+    def _compares_values(self) -> bool:
+        """Return whether keys are compared by their values, and not by their bytes.
+
+        When pabal's sources and programs respell a key, they delete the old spelling, and that
+        tombstone must not delete the new row. Keys of a single schema need no decoding.
+        """
+        is_one_schema = len(self._is_plain) == 1 and not any(self._is_plain.values())
+        return self._has_plain_rows and not is_one_schema
+
+    def _is_spelled_out(self, key: object, data: bytes) -> bool:
+        if isinstance(key, dict | list):
+            return is_read_by_core(key, data)
+        return not self._decoder.has_deserializer("key") and key == text_or_bytes(data)
+
+    @staticmethod
+    def _is_text_field(record: Record, layout: Layout) -> bool:
+        with suppress(ValueError, LookupError, TypeError):
+            (name,) = layout.key
+            return bool(from_json(record.value or b"")[name] == text_or_bytes(record.key or b""))
+        return False
+
+    def _value_of(self, schema: KeySchema, record: Record) -> bytes | None:
+        if (encoded := (record.key, _schema_id(record))) not in self._decoded:
+            self._decoded[encoded] = None
+            if not isinstance(key := self._key_of(record), bytes | None):
+                with suppress(ValueError, TypeError):  # A deserializer may return anything.
+                    self._decoded[encoded] = self._values.of(key, schema)
+        return self._decoded[encoded]
+
+    def _is_change(self, record: Record) -> bool:
+        document = None
+        with suppress(ValueError):
+            document = from_json(record.value or b"")
+        return self._decoder.unwraps or is_from_connect(document, record.headers)
+
+    def _is_from_source(self, record: Record) -> bool:
+        document = None
+        with suppress(ValueError, LookupError, TypeError):
+            document, _ = unwrapped(self._decoder.decode(record, "value"))
+        return is_from_source(document, dict(record.headers))
+
+    def _key_of(self, record: Record) -> object:
+        with suppress(ValueError):  # The record fails when it is read.
+            key = as_data(self._decoder.decode(record, "key"))
+            with suppress(ValueError, LookupError, TypeError):
+                key, _ = unwrapped(key, reads_iso=True)  # A deserializer has parsed the envelope.
+            return parsed_key(key, reads_iso=True)
+        return None
+
+
+def _schema_id(record: Record) -> bytes | None:
+    return dict(record.headers).get(SCHEMA_IDS["key"])

@@ -1,0 +1,36 @@
+"""Converts record batches to frames of Polars, which lacks some of Arrow's types."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import Any
+
+from pabal._base.libraries import library
+from pabal._base.notices import warn
+from pabal.tables._rows.arrow_types import arrow_type, field_type
+from pabal.tables._rows.column_types import Type
+
+_ODD_ZONE = re.compile(r"[+-]\d\d:(?!00)\d\d")  # Polars names only offsets of whole hours.
+
+
+def to_polars(batch: Any) -> Any:
+    """Return a frame, or raise a `ValueError` for a column at which Polars would panic."""
+    for index, column in enumerate(batch.schema):
+        if "decimal256(" in (name := str(column.type)):
+            raise ValueError(
+                f"column {column.name!r} has numbers with more than the 38 digits of Polars: "
+                f"use schema={{{column.name!r}: str}}, to_pandas() or to_arrow()"
+            )
+        if _ODD_ZONE.search(name) and "tz=" in name:
+            warn(f"column {column.name!r} is in UTC, since Polars lacks the zone of {name}")
+            kind = _in_known_zone(field_type(column.type))
+            batch = batch.set_column(index, column.name, batch[index].cast(arrow_type(kind)))
+    frame = library("polars", "polars").from_arrow(batch)
+    frame.columns = batch.schema.names  # Polars replaces an empty name.
+    return frame
+
+
+def _in_known_zone(kind: Type) -> Type:
+    is_odd = _ODD_ZONE.fullmatch(kind.zone)
+    return replace(kind, zone="") if is_odd else kind.with_members(_in_known_zone)

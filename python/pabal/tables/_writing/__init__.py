@@ -1,0 +1,1 @@
+"""Turns what `pabal.Topic.write` takes into records, checks them, and sends them."""

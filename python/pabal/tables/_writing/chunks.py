@@ -1,0 +1,309 @@
+"""Records that are ready to be sent together, and how Python's values become them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import is_dataclass
+from datetime import date, datetime, time
+from enum import Enum
+from functools import lru_cache, partial
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from pabal._base.arguments import text, timestamp
+from pabal._base.notices import warn
+from pabal._client.serializing.json_writing import ROW, Reader
+from pabal._client.serializing.key_bytes import key_bytes
+from pabal._client.serializing.object_contents import as_data, content_of
+from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
+from pabal._core import RowRecords
+from pabal._protocol.positions import parse_time
+from pabal._protocol.records import Record
+from pabal.tables._row import Row
+from pabal.tables._rows.changes import Headers
+from pabal.tables._rows.layout import TYPES
+from pabal.tables._rows.registry_formats import Part
+from pabal.tables._rows.topic_spelling import Spelling
+from pabal.tables._writing.copied_headers import copied_headers
+from pabal.tables._writing.copied_parts import kept_parts
+from pabal.tables._writing.encoding import encoded, types_header
+from pabal.tables._writing.exports import refuse_export
+from pabal.tables._writing.key_format import KeyFormat
+from pabal.tables._writing.topic_schemas import Registry, TopicSchemas
+
+CHUNK_ROWS = 16_384
+_TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` refuses only rows with one.
+_COPIED = (Row, Record)
+
+Key = str | Sequence[str] | Callable[[Any], object] | None
+
+
+class Chunk(NamedTuple):
+    """Consecutive records whose headers differ at most in the types that they declare."""
+
+    values: Sequence[bytes | None]
+    keys: Sequence[bytes | None] | None
+    timestamps: Sequence[int] | None
+    headers: Headers
+    # Further records of this kind, whose rows an iterator has yet to yield. Those that nobody takes
+    # from here come in the next chunks.
+    rest: RowRecords | None = None
+    # For each record, None or the headers to put in place of the header TYPES; see `headers_with`.
+    other_types: list[Headers | None] | None = None
+
+    def headers_with(self, types: Headers | None) -> Headers:
+        """Return the headers of a record that has this item in `other_types`."""
+        if types is None:
+            return self.headers
+        return [*types, *(header for header in self.headers if header[0] != TYPES)]
+
+    def taken(self, most: int) -> Chunk:
+        """Remove and return the next records of the `rest`."""
+        assert self.rest is not None
+        values, keys, times, others = self.rest.take(most)
+        return Chunk(values, keys, times, self.headers, None, others)
+
+    def uniform_parts(self) -> Iterator[Chunk]:
+        """Yield the records in chunks that have no `other_types`."""
+        start = 0
+        for types, run in groupby(self.other_types or [None] * len(self.values)):
+            part = slice(start, start := start + len(list(run)))
+            keys, times = self.keys and self.keys[part], self.timestamps and self.timestamps[part]
+            yield Chunk(self.values[part], keys, times, self.headers_with(types))
+
+
+class Recipe:
+    """How a row becomes a record: the arguments of `pabal.Topic.write` with these names."""
+
+    def __init__(
+        self,
+        topic: str,
+        key: Key = None,
+        timestamp: str | None = None,
+        key_serializer: Serializer | Format | None = None,
+        value_serializer: Serializer | Format | None = None,
+        schemas: TopicSchemas | None = None,
+    ) -> None:
+        self.topic = topic
+        self.schemas = schemas or TopicSchemas(topic)
+        self.source_registry: Registry | None = None  # That of a topic whose records are copied.
+        self._refuses_exports = schemas is not None and value_serializer is None
+        self._notices: set[str] = set()
+        self.key = key
+        self.timestamp = (
+            None if timestamp is None else text(timestamp, "timestamp, a field's name,")
+        )
+        self.key_serializer = serializer_of(key_serializer, "key_serializer")
+        self.value_serializer = serializer_of(value_serializer, "value_serializer")
+        self.key_serializer = self.key_serializer or self.schemas.serializer("key")
+        self.value_serializer = self.value_serializer or self.schemas.serializer("value")
+        self.spelling: Spelling | None = None  # See `follow`.
+        self.has_numeric_times = False  # The time's field has had a number.
+        self.key_fields: list[str] = []
+        if key is not None and not callable(key):
+            names = key if isinstance(key, list | tuple) else [key]
+            if not names or not all(isinstance(name, str) for name in names):
+                raise TypeError(f"key must name a field, not {key!r}: keys=[...] takes the keys")
+            self.key_fields = list(map(str, names))
+        # The columns of a CSV file that are read as keys; None if any may be one.
+        self.csv_keys = None if callable(key) else self.key_fields
+
+    def warn_once(self, message: str) -> None:
+        """Warn of something that may hold for every row."""
+        if message not in self._notices:
+            self._notices.add(message)
+            warn(message)
+
+    def check_fields(self, names: Iterable[str]) -> None:
+        """Raise a `ValueError` unless the fields for the key and the timestamp are among these."""
+        for name in (*self.key_fields, self.timestamp):
+            if name is not None and name not in names:
+                known = ", ".join(map(str, names)) or "none"
+                use = "timestamp" if name == self.timestamp else "key"
+                hint = f"; keys=[{name!r}, ...] takes the keys themselves" * (use == "key")
+                raise ValueError(
+                    f"there is no field {name!r} for the {use} (fields: {known}){hint}"
+                )
+
+    def check_metadata(self, names: Collection[str]) -> None:
+        """Refuse a row that has the columns which reading or exporting a topic adds."""
+        if self._refuses_exports:
+            refuse_export(self.topic, names)
+
+    def follow(self, key_format: KeyFormat) -> None:
+        """Spell the keys as the topic's are, unless they have a serializer or other fields."""
+        spelling, fields = key_format.spelling, self.key_fields
+        if spelling and not self.key_serializer and (not fields or spelling.fits(fields)):
+            self.spelling = spelling
+            self.csv_keys = self.csv_keys and [
+                name for name in self.csv_keys if name not in key_format.padded_fields
+            ]
+
+    def has_usual_keys(self, *examples: object) -> bool:
+        """Return whether keys like these are just their `key_bytes`, which the core can write."""
+        return not self.key_serializer and all(
+            self.encode_key(key) == key_bytes(key) for key in examples
+        )
+
+    def declared_key(self) -> Sequence[str]:
+        """Return the fields that the keys hold as text or JSON, in their order."""
+        spelling = self.spelling
+        if self.key_serializer or (spelling and spelling.form in ("quoted", "binary")):
+            return ()
+        return (self.key_fields and spelling and spelling.names) or self.key_fields
+
+    def time_of(self, moment: object) -> int:
+        """Return the `milliseconds` of a value of the time's field."""
+        if not isinstance(moment, date | str):
+            self.has_numeric_times = True
+        return milliseconds(moment)
+
+    def times_of(self, moments: Iterable[object]) -> list[int]:
+        """Return the same for a column."""
+        try:
+            return list(map(self.time_of, moments))
+        except (TypeError, ValueError) as error:
+            raise ValueError(f"column {self.timestamp}: {error}") from None
+
+    def key_of(self, row: Any) -> bytes | None:
+        """Return the key of a row. That of several fields is a JSON object."""
+        if callable(self.key):
+            return self.encode_key(self.key(row))
+        key = {name: row[name] for name in self.key_fields}
+        return self.encode_key(key if len(key) > 1 else next(iter(key.values()), None))
+
+    def key_among(self, row: object, fields: Mapping[str, Any]) -> bytes | None:
+        """Like `key_of`, for a row whose ``fields`` may hold any objects."""
+        if callable(self.key):
+            return self.encode_key(self.key(row))
+        if len(names := self.key_fields) == 1:
+            return self.encode_key(as_data(fields[names[0]]))
+        return self.key_of({name: as_data(fields[name]) for name in names})
+
+    def encode_key(self, key: object) -> bytes | None:
+        """Return the bytes of a key."""
+        if self.key_serializer and key is not None:
+            return serialized(self.key_serializer, key, self.topic, "key")
+        return self.spelling.bytes_of(key) if self.spelling else key_bytes(key)
+
+
+def milliseconds(moment: object) -> int:
+    """Return a record's timestamp for a time, a date, their text, or milliseconds since 1970."""
+    if isinstance(moment, str):
+        moment = parse_time(moment)
+    if isinstance(moment, date) and not isinstance(moment, datetime):
+        moment = datetime.combine(moment, time())
+    return timestamp(moment, "a record's timestamp")
+
+
+def chunks_of_values(
+    values: Iterable[object], recipe: Recipe, declared: Headers = ()
+) -> Iterator[Chunk]:
+    """Yield the records for dicts, plain values and records, with the ``declared`` types if any."""
+    records = _row_records(values, recipe)
+    while (headers := records.begin_run(CHUNK_ROWS)) is not None:
+        contents, keys, times, others = records.take(CHUNK_ROWS)
+        yield Chunk(contents, keys, times, declared or headers, None, None if declared else others)
+
+
+def chunks_of_stream(values: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
+    """Yield the same without reading ahead: each chunk has one record, and the `Chunk.rest`."""
+    records = _row_records(values, recipe)
+    while (headers := records.begin_run(CHUNK_ROWS)) is not None:
+        yield Chunk(*records.take(1)[:3], headers, records)
+
+
+def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
+    has_plain_key = len(recipe.key_fields) == 1 and recipe.has_usual_keys(0, "0")
+    return RowRecords(
+        values,
+        record_of=partial(_record, recipe),
+        refuse=partial(_refuse, recipe),
+        key_and_time_of=partial(_key_and_time, recipe),
+        fields_for=None if recipe.value_serializer else _fields_for,
+        hook=ROW,
+        has_key=recipe.key is not None,
+        key_field=recipe.key_fields[0] if has_plain_key else None,
+        time_field=recipe.timestamp,
+        telling_fields=_TELLING_FIELDS,
+    )
+
+
+@lru_cache(maxsize=256)
+def _fields_for(kind: type) -> Reader | None:
+    """Return how the core reads the fields of a row; None for plain values and copied records."""
+    if issubclass(kind, Row | Record | Enum | str | int | float):
+        return None
+    has_dump = hasattr(kind, "_asdict") or hasattr(kind, "model_dump")
+    if is_dataclass(kind) and isinstance(names := ROW(kind), tuple):
+        return names
+    return content_of if has_dump or issubclass(kind, Mapping) else None
+
+
+def _refuse(recipe: Recipe, index: int, error: BaseException) -> None:
+    if isinstance(error, TypeError | ValueError | RecursionError):
+        raise refusal(recipe, index, error) from error
+
+
+def _record(
+    recipe: Recipe, index: int, item: object, content: object, json: bytes | None
+) -> tuple[bytes | None, bytes | None, int, Headers]:
+    """Return the value, the key, the time or -1, and the headers of a row's record.
+
+    If the core has read the row's fields, they are the ``content``, and ``json`` is their text.
+    """
+    try:
+        key, moment = None, -1
+        own: Headers = []
+        kept: dict[Part, bytes | None] = {}
+        if is_record := isinstance(item, _COPIED):
+            kept, own = kept_parts(item, recipe.schemas, recipe.source_registry)
+            if recipe.key is None:
+                key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
+            moment, item, content = item.timestamp, item.value, item.value
+        elif json is None:
+            content = item
+        # A serializer gets the row itself, so only the fields of the key and the time are read.
+        is_opaque = type(content) is dict or hasattr(content, "DESCRIPTOR")
+        is_kept = recipe.value_serializer and is_opaque and not own
+        data: Any = content if is_kept else as_data(content)
+        fields = data if isinstance(data, dict) else ()
+        recipe.check_fields(fields)
+        if not is_record:
+            recipe.check_metadata(fields)
+        if recipe.key is not None:
+            key = recipe.key_among(item, data)
+        if recipe.timestamp is not None:
+            moment = recipe.time_of(as_data(data[recipe.timestamp]))
+        if "value" in kept:
+            return kept["value"], key, moment, own
+        if recipe.value_serializer and item is not None:
+            value = serialized(recipe.value_serializer, item, recipe.topic, "value")
+            return value, key, moment, copied_headers(own, data) if own else ()
+        if data is None and content is not None and as_data(content, keeps_nan=True) is not None:
+            raise ValueError(
+                "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
+                "the value out"
+            )
+        value, headers = encoded(data) if json is None else (json, types_header(data))
+        return value, key, moment, copied_headers(own, data, headers)
+    except (TypeError, ValueError, RecursionError) as error:
+        raise refusal(recipe, index, error) from error
+
+
+def _key_and_time(
+    recipe: Recipe, index: int, item: object, fields: dict[str, Any]
+) -> tuple[bytes | None, int]:
+    """Return those of `_record`, for a row whose value the core has written."""
+    try:
+        recipe.check_fields(fields)
+        key, name = recipe.key_among(item, fields), recipe.timestamp
+        return key, -1 if name is None else recipe.time_of(as_data(fields[name]))
+    except (TypeError, ValueError, RecursionError) as error:
+        raise refusal(recipe, index, error) from error
+
+
+def refusal(recipe: Recipe, index: int, error: Exception) -> Exception:
+    """Return the error for a row that cannot be written."""
+    kind = TypeError if isinstance(error, TypeError) else ValueError
+    return kind(f"cannot write the row at index {index} to {recipe.topic}: {error}")
