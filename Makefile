@@ -21,7 +21,7 @@ JOBS ?= $(shell nproc 2>/dev/null || echo 2)
 DATABASES = postgresql mariadb-server-core mariadb-client-core
 KERBEROS = krb5-kdc krb5-admin-server krb5-user
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
-    $(wildcard notebooks/*.ipynb tests/sim/*.toml)
+    $(wildcard notebooks/*.ipynb tests/core/sim/*.toml)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 # For the targets that need no simulator. An installation that has the simulator keeps it.
 PRODUCT = $(or $(wildcard $(VENV)/.installed),$(VENV)/.product)
@@ -45,7 +45,7 @@ NEWEST = $(CURDIR)/build/newest
 CONDA_CREATE = micromamba create --yes --quiet --override-channels --channel conda-forge
 SPARK = build/pyspark-4.3.0
 MINUTES ?= 10
-SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
+SEEDED = PYTHONPATH=tests $(BIN)/python -m python.connect.seeded --minutes $(MINUTES)
 CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
 CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1"
@@ -150,16 +150,16 @@ check-exhaustive: databases $(VENV)/.test build/.tests
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
 check-faults: $(VENV)/.test $(VENV)/.installed
-	PABAL_ALL_BUGS=1 $(PYTEST_WITH_EXHAUSTIVE) -n 4 --dist load tests/faults/planted_test.py
+	PABAL_ALL_BUGS=1 $(PYTEST_WITH_EXHAUSTIVE) -n 4 --dist load tests/python/cluster/faults/planted_test.py
 
 # A shop that moves between two linked clusters under random faults.
 check-shop: $(VENV)/.test $(VENV)/.installed
-	PYTHONPATH=tests $(BIN)/python -m links.shop --minutes $(MINUTES)
+	PYTHONPATH=tests $(BIN)/python -m python.admin.links.shop --minutes $(MINUTES)
 
 # Real servers under delays that widen their races, for a round of about a minute after another.
 check-races: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))
 check-races: $(VENV)/.test $(VENV)/.installed
-	PABAL_RACE_ROUNDS=$(MINUTES) $(PYTEST) -n 0 -x tests/chaos/races_test.py
+	PABAL_RACE_ROUNDS=$(MINUTES) $(PYTEST) -n 0 -x tests/system/chaos/races_test.py
 
 # Random reports over each kind of database, against their SQL.
 check-reports: databases $(VENV)/.test $(VENV)/.installed
@@ -193,7 +193,7 @@ check-threads: check-threads-asan check-threads-tsan
 # The package reads its version from the installed one.
 check-threads-%: build/threads-%/package $(PRODUCT)
 	PYTHONPATH=$< LD_PRELOAD=$(SANITIZER_LIBRARIES)/libclang_rt.$*-$(shell uname -m).so \
-	    $(BIN)/python tests/cluster/random_calls.py --minutes $(MINUTES) $(if $(PABAL_SEED),--seed $(PABAL_SEED))
+	    $(BIN)/python tests/python/cluster/random_calls.py --minutes $(MINUTES) $(if $(PABAL_SEED),--seed $(PABAL_SEED))
 
 build/threads-asan/package: SANITIZER = address
 build/threads-tsan/package: SANITIZER = thread
@@ -230,41 +230,41 @@ check-image: wheel image-libraries
 check-databases: export PABAL_POSTGRES_BIN = $(SERVERS)/postgresql-18/bin
 check-databases: $(addprefix $(SERVERS)/,postgresql-18 mysql-server-8.4 mysql-server-9) \
     $(VENV)/.test $(VENV)/.installed
-	$(PYTEST_WITH_EXHAUSTIVE) tests/connect -k "postgres and not mariadb and not mysql"
+	$(PYTEST_WITH_EXHAUSTIVE) tests/python/connect -k "postgres and not mariadb and not mysql"
 	$(SEEDED) postgres
 	for version in 8.4 9; do \
 	    export PABAL_MYSQL_BIN=$(SERVERS)/mysql-server-$$version/bin && \
-	    $(PYTEST_WITH_EXHAUSTIVE) tests/connect -k "mariadb or mysql" && \
+	    $(PYTEST_WITH_EXHAUSTIVE) tests/python/connect -k "mariadb or mysql" && \
 	    $(SEEDED) mysql || exit 1; \
 	done
 
 # Backups in an S3 server that checks signatures.
 check-buckets: $(SERVERS)/seaweedfs-4 $(VENV)/.test $(VENV)/.installed
-	PABAL_WEED=$(SERVERS)/seaweedfs-4/bin/weed $(PYTEST_WITH_EXHAUSTIVE) tests/backups/bucket_test.py
+	PABAL_WEED=$(SERVERS)/seaweedfs-4/bin/weed $(PYTEST_WITH_EXHAUSTIVE) tests/python/admin/backups/bucket_test.py
 
 # The jobs of docs/guides/spark-and-flink.md, while brokers are killed.
 check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
-	PABAL_SPARK_HOME=$(CURDIR)/$(SPARK)/pyspark $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/ecosystem/engines_test.py
+	PABAL_SPARK_HOME=$(CURDIR)/$(SPARK)/pyspark $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/system/ecosystem/engines_test.py
 
 # Clusters of each release of Kafka that pabal replaces, one node at a time and back. Then the
 # tests that start servers, with a dry run before each start that must predict its outcome.
 check-passage: kerberos $(VENV)/.test $(VENV)/.installed
-	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/passage
-	$(PYTEST) -p support.dry_run tests/broker tests/security tests/upgrade tests/command
+	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/system/passage
+	$(PYTEST) -p support.dry_run tests/system/broker tests/system/security tests/system/upgrade tests/python/cli
 
 # The guides' procedures for servers, on hosts that are namespaces. After each, every server is killed.
 check-procedures: $(VENV)/.test $(VENV)/.installed
-	$(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/security/procedures_test.py
+	$(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/system/security/procedures_test.py
 
 # A real broker of each release that `like_kafka` imitates, beside the table and the imitations.
 check-releases: $(VENV)/.test $(VENV)/.installed
-	PABAL_RELEASES=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/conformance/older_releases_test.py \
-	    tests/conformance/release_rules_test.py
+	PABAL_RELEASES=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/system/conformance/older_releases_test.py \
+	    tests/system/conformance/release_rules_test.py
 
 # Logins with a real KDC, between pabal, Kafka, its Java client and librdkafka.
 check-kerberos: $(VENV)/.test $(VENV)/.installed
 	sh cmake/system_packages.sh --packages $(KERBEROS) faketime kcat libsasl2-modules-gssapi-mit
-	$(PYTEST_WITH_EXHAUSTIVE) tests/security/kerberos
+	$(PYTEST_WITH_EXHAUSTIVE) tests/system/security/kerberos
 
 # The manifest, on the control planes of the oldest and the newest version that it names.
 KUBERNETES_VERSIONS = 1.29 1.34
@@ -274,7 +274,7 @@ check-kubernetes: $(addprefix $(SERVERS)/,$(KUBERNETES_PROGRAMS) etcd-3) $(VENV)
 	for version in $(KUBERNETES_VERSIONS); do \
 	    PABAL_KUBERNETES_PATH=$$(printf '$(SERVERS)/%s/bin:' kubernetes-server-$$version \
 	        kubernetes-client-$$version etcd-3) \
-	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/chaos/kubernetes_test.py || exit 1; \
+	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/system/chaos/kubernetes_test.py || exit 1; \
 	done
 
 # The lowest versions that the extras of pyproject.toml allow, with the pabal that is installed.
@@ -287,7 +287,7 @@ PYTEST_VERSIONS = 6.2.5 7.0.0 8.1.2 8.4.2 9.2.0
 check-pytest: $(addprefix build/pytest-,$(PYTEST_VERSIONS)) $(VENV)/.test $(VENV)/.installed
 	for version in $(PYTEST_VERSIONS); do \
 	    PABAL_PYTEST=$(CURDIR)/build/pytest-$$version \
-	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/fixtures/versions_test.py || exit 1; \
+	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/python/testing/versions_test.py || exit 1; \
 	done
 
 build/pytest-%: | $(VENV)/.test
@@ -296,7 +296,7 @@ build/pytest-%: | $(VENV)/.test
 
 # The main uses under gVisor, on overlayfs and without a home. A place that is missing fails it.
 check-places: runsc $(VENV)/.test-short $(PRODUCT)
-	PABAL_ALL_PLACES=1 $(PYTEST) tests/places
+	PABAL_ALL_PLACES=1 $(PYTEST) tests/system/places
 
 # One C++ test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind

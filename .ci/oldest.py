@@ -20,73 +20,80 @@ requirements = runpy.run_path(str(ROOT / "cmake" / "extras.py"))["requirements"]
 # `make check-pytest` covers the first. Only pabal's developers install the others.
 OTHER_EXTRAS = ("pytest", "cross", "dist", "docs", "lint", "test", "test-short", "wheel")
 TABLES = [
-    f"tables/{name}_test.py"
+    f"python/tables/{name}_test.py"
     for name in (
         *("columns", "conversions", "csv_blocks", "exporting", "files", "formats", "new_records"),
         *("polars_filter", "queries", "records", "round_trip", "selection", "writing"),
     )
 ]
-LAKES = ["connect/sinks/lakes_test.py", "connect/sinks/lake_values_test.py"]
+LAKES = ["python/connect/sinks/lakes_test.py", "python/connect/sinks/lake_values_test.py"]
 # For each extra that users install: the tests that use its libraries, below tests/.
 TESTS = {
     "avro": [
         "schemas",
-        "rows/avro_plan_test.py",
-        "tables/formats_test.py",
-        "connect/converters_test.py",
+        "python/tables/rows/avro_plan_test.py",
+        "python/tables/formats_test.py",
+        "python/connect/converters_test.py",
     ],
     "delta": LAKES,
-    "demo": ["explore/explore_test.py"],  # The Makefile also runs `pabal demo`.
+    "demo": ["python/explore/explore_test.py"],  # The Makefile also runs `pabal demo`.
     # Not an extra: what every installation has.
     "dependencies": ["base", "command", "http"],
-    "duckdb": ["connect/sinks/tables_test.py"],
-    "files": [*LAKES, "connect/sinks/files_test.py", "backups/bucket_test.py"],
+    "duckdb": ["python/connect/sinks/tables_test.py"],
+    "files": [*LAKES, "python/connect/sinks/files_test.py", "python/admin/backups/bucket_test.py"],
     "frames": [
         *TABLES,
         "rows",
-        "client/arrow_columns_test.py",
-        "client/arrow_streams_test.py",
-        "client/record_tables_test.py",
-        "partitioning/key_encoding_test.py",
-        "schemas/frame_serializers_test.py",
-        "streams/arrow_test.py",
-        "streams/frames_test.py",
+        "python/client/arrow_columns_test.py",
+        "python/client/arrow_streams_test.py",
+        "python/client/record_tables_test.py",
+        "python/partitioning/key_encoding_test.py",
+        "python/registry/schemas/frame_serializers_test.py",
+        "python/streams/arrow_test.py",
+        "python/streams/frames_test.py",
         "repo/manual_test.py::test_the_examples_run[guides/tables]",
     ],
-    "http": ["connect/sinks/http_test.py"],
+    "http": ["python/connect/sinks/http_test.py"],
     "iceberg": LAKES,
-    "jsonschema": ["schemas", "registry/json_schema_test.py"],
+    "jsonschema": ["schemas", "python/registry/server/json_schema_test.py"],
     "mysql": [
-        "connect/mysql_binlog_test.py",
-        "connect/mysql_source_test.py",
-        "connect/sinks/tables_test.py",
+        "python/connect/mysql_binlog_test.py",
+        "python/connect/mysql_source_test.py",
+        "python/connect/sinks/tables_test.py",
     ],
     "notebook": [
-        "command/lab_test.py",
+        "python/cli/lab_test.py",
         "repo/notebooks_test.py::test_each_cell_runs_twice[01-first-cluster]",
         "repo/notebooks_test.py::test_a_long_notebook_runs[02-partitioning]",
     ],
-    "opentelemetry": ["running/tracing_test.py"],
+    "opentelemetry": ["python/client/running/tracing_test.py"],
     "plot": [
-        "cluster/timeline_test.py",
-        "explore/explore_test.py",
-        "explore/fonts_test.py",
-        "explore/topic_picture_test.py",
+        "python/cluster/timeline_test.py",
+        "python/explore/explore_test.py",
+        "python/explore/fonts_test.py",
+        "python/explore/topic_picture_test.py",
     ],
-    "postgres": ["connect/postgres_source_test.py", "connect/sinks/tables_test.py"],
-    "protobuf": ["schemas", "tables/formats_test.py"],
-    "registry": ["registry/json_schema_test.py", "registry/protobuf_test.py"],
+    "postgres": ["python/connect/postgres_source_test.py", "python/connect/sinks/tables_test.py"],
+    "protobuf": ["schemas", "python/tables/formats_test.py"],
+    "registry": [
+        "python/registry/server/json_schema_test.py",
+        "python/registry/server/protobuf_test.py",
+    ],
     # Not an extra: the requirements of the build. Only compiling would test pybind11.
     "requires": ["repo/oldest_test.py"],
-    "widgets": ["console/notebook_test.py", "explore/advice_test.py", "explore/sketch_test.py"],
+    "widgets": [
+        "python/console/notebook_test.py",
+        "python/explore/advice_test.py",
+        "python/explore/sketch_test.py",
+    ],
 }
 LEFT_OUT = [
     # These also send a series as an Arrow stream, which only pandas 3 offers.
-    "client/arrow_columns_test.py::test_keys_and_values[pandas ",
+    "python/client/arrow_columns_test.py::test_keys_and_values[pandas ",
     # These take Confluent's .proto files from a newer confluent-kafka than the demo needs.
-    "registry/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
-    "registry/protobuf_test.py::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
-    "registry/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
+    "python/registry/server/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
+    "python/registry/server/protobuf_test.py::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
+    "python/registry/server/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
 ]
 
 

@@ -86,8 +86,8 @@ def importers_tests(root: Path, module: str) -> Iterator[str]:
 
 
 def unit_programs(root: Path) -> dict[str, str]:
-    """Returns the program that contains each folder of tests/unit."""
-    text = (root / "tests/unit/CMakeLists.txt").read_text(encoding="utf-8")
+    """Returns the program that contains each folder of tests/core/unit."""
+    text = (root / "tests/core/unit/CMakeLists.txt").read_text(encoding="utf-8")
     calls = re.findall(r"^ *pabal_unit_tests\((\w+) FOLDERS ([a-z\s]+)", text, re.MULTILINE)
     return {folder: f"unit_{name}" for name, folders in calls for folder in folders.split()}
 
@@ -141,7 +141,10 @@ def run_cpp_tests(selection: Selection) -> None:
     jobs = ("-j", str(os.cpu_count()))
     programs = sorted(selection.programs)
     # The Python tests of the schema and of Kafka's files run these programs.
-    needed = {"tests/unit/schema": "wire_bridge", "tests/conformance": "tests/conformance/all"}
+    needed = {
+        "tests/core/unit/schema": "wire_bridge",
+        "tests/system/conformance": "tests/system/conformance/all",
+    }
     targets = programs + [
         target
         for folder, target in needed.items()

@@ -22,9 +22,9 @@ from pathlib import Path
 import pabal
 from benchmarks.report import Report
 from benchmarks.servers import Kafka, compiler_seconds, cpu_seconds, makers, peak_megabytes
-from connect.databases import Postgres
-from ecosystem import kafka_connect
+from python.connect.databases import Postgres
 from support.kafka import FULL_SPEED
+from system.ecosystem import kafka_connect
 
 SNAPSHOT_ROWS = 10_000_000
 LOADS = {1000: 200_000, 1: 100_000}  # Rows in a transaction, and in all.

@@ -34,8 +34,8 @@ from benchmarks.servers import (
 )
 from benchmarks.wire import Connection, record_batch
 from benchmarks.workload import Workload
-from ecosystem import kafka_connect
 from support.kafka import FULL_SPEED
+from system.ecosystem import kafka_connect
 
 PLAIN = Workload(partitions=8)
 BACKLOGS = {"uncompressed": PLAIN, "zstd": Workload(partitions=8, codec="zstd")}

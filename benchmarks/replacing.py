@@ -2,7 +2,7 @@
 
 Each step stops one of three combined nodes cleanly, starts it, waits until it is in sync, and gives
 it its partitions back. Its result is the longest time from `send` to the acknowledgement, for a
-Java producer with default settings. The other clients of tests/passage run beside it.
+Java producer with default settings. The other clients of tests/system/passage run beside it.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from pathlib import Path
 
 from benchmarks.report import Report
 from benchmarks.servers import makers
-from passage.load import Load, running_load
-from passage.nodes import Layout, MixedCluster
+from system.passage.load import Load, running_load
+from system.passage.nodes import Layout, MixedCluster
 
 RECORDS_PER_SECOND = 100
 

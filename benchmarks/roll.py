@@ -8,9 +8,9 @@ from __future__ import annotations
 import sys
 
 from benchmarks.report import spread, table
-from chaos.network import NetworkMissing
-from chaos.pods import on_site
-from chaos.rolling import DNS_AGE_SECONDS, roll
+from system.chaos.network import NetworkMissing
+from system.chaos.pods import on_site
+from system.chaos.rolling import DNS_AGE_SECONDS, roll
 
 
 def run(runs: int) -> None:

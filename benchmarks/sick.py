@@ -27,9 +27,9 @@ from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.targets import CONFIG, Brokers
 from benchmarks.workload import Workload
-from chaos.network import NetworkMissing
-from chaos.sickness import PATIENCE_SECONDS, SERVERS, SICKNESSES, Hosts
 from support.kafka import QUICK_START, KafkaMissing, KafkaNode, KafkaReference
+from system.chaos.network import NetworkMissing
+from system.chaos.sickness import PATIENCE_SECONDS, SERVERS, SICKNESSES, Hosts
 
 CASES = ("cut off", "closed port", "hung sync", "hung write")
 LONGEST_WAIT_SECONDS = 60

@@ -19,9 +19,9 @@ import pabal
 from benchmarks.clusters import PATIENCE, wait_until
 from benchmarks.options import Options
 from benchmarks.report import Report
-from chaos.slow_disk import SlowDisk
 from support.kafka import FULL_SPEED, KafkaNode, KafkaReference
 from support.server_processes import CLUSTER_ID, Server, Servers, start
+from system.chaos.slow_disk import SlowDisk
 
 READER_COUNT = 12
 OLD_MEGABYTES = 32  # For each reader.

@@ -17,7 +17,7 @@ from pathlib import Path
 import pabal
 from benchmarks.change_capture import INSERT, TABLE
 from benchmarks.report import Report
-from connect.databases import Postgres
+from python.connect.databases import Postgres
 
 ROWS = 1_000_000
 

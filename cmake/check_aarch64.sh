@@ -37,6 +37,6 @@ fi
     -Ccmake.define.CMAKE_TOOLCHAIN_FILE="$PWD/cmake/aarch64.cmake" \
     -Ccmake.define.pybind11_DIR="$("$python" -m pybind11 --cmakedir)"
 
-[ $# -gt 0 ] || set -- --suite=short tests/client tests/repo/docs_test.py::test_examples_run \
+[ $# -gt 0 ] || set -- --suite=short tests/python/client tests/repo/docs_test.py::test_examples_run \
     tests/repo/docs_test.py::test_examples_of_tests_pass
 PATH=$work/venv/bin:$PATH exec "$python" -m pytest "$@"

@@ -14,7 +14,15 @@ from pathlib import Path
 ROOT = Path(__file__).parent.parent
 DIGITS = 12
 # What an installation is made of. The simulator contains its scenarios.
-SOURCES = ("CMakeLists.txt", "cmake", "cpp", "notebooks", "pyproject.toml", "python", "tests/sim")
+SOURCES = (
+    "CMakeLists.txt",
+    "cmake",
+    "cpp",
+    "notebooks",
+    "pyproject.toml",
+    "python",
+    "tests/core/sim",
+)
 
 
 def commit_of(root: Path) -> str:

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing_extensions import Self
 
 from benchmarks.servers import compiler_seconds, cpu_seconds
-from ecosystem.programs import kafka_streams_command
 from pabal._host import watchdog
 from support.kafka import FULL_SPEED, KafkaMissing
+from system.ecosystem.programs import kafka_streams_command
 
 PABAL, KAFKA, QUIX, BYTEWAX = "pabal", "Kafka Streams", "Quix Streams", "Bytewax"
 APPLICATIONS = Path(__file__).with_name("applications")

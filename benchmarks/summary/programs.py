@@ -18,7 +18,7 @@ from benchmarks.streams import large_state, systems
 from benchmarks.streams.bench import AT_LEAST_ONCE, Bench
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import RawServer, Target, started
-from connect.databases import Postgres
+from python.connect.databases import Postgres
 
 CONFLUENT, DEBEZIUM, RAW = "confluent-kafka", "Debezium", "the raw server"
 ROWS_PER_COMMIT = 1000

@@ -38,8 +38,8 @@ from benchmarks.summary.brokers import (
 )
 from benchmarks.summary.cold_reads import COLD_COUNT, late_consumer, new_replica
 from benchmarks.summary.turns import Run, Sides, Stage, compare
-from ecosystem.kafka_connect import DEBEZIUM_VERSION
 from support.kafka import VERSION
+from system.ecosystem.kafka_connect import DEBEZIUM_VERSION
 
 BACKLOG_COUNT = 2_000_000
 BASELINE = "other release"  # Ends the names of the rows that need --baseline-python.

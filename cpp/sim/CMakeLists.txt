@@ -14,8 +14,9 @@ pabal_batches(pabal_sim_misbehaving ${misbehaving_sources})
 pabal_generated_sources(pabal_sim_misbehaving sim)
 target_link_libraries(pabal_sim_misbehaving PUBLIC pabal_record pabal_wire)
 
-# The scenarios of tests/sim are compiled into the program, which is also used without the sources.
-file(GLOB scenario_files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/sim/*.toml)
+# The scenarios of tests/core/sim are compiled into the program, which is also used without the
+# sources.
+file(GLOB scenario_files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/core/sim/*.toml)
 set(scenario_literals "")
 foreach(path ${scenario_files})
     file(READ ${path} content)

@@ -14,20 +14,20 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
 @pytest.mark.parametrize(
     ("changed", "programs", "path"),
     [
-        ("cpp/log/flush.cc", {"unit_data"}, "tests/command/produce_consume_test.py"),
-        ("cpp/streams/stages/sink.cc", {"unit_data"}, "tests/streams"),
-        ("cpp/bindings/module.cc", set(), "tests/client"),
-        ("tests/scenario/raft/votes.txt", {"unit_raft"}, "tests/repo/tidy_test.py"),
-        ("cpp/links/links.cc", set(), "tests/links"),
-        ("python/pabal/_client/requests/topics.py", set(), "tests/admin"),
-        ("python/pabal/_cli/kafka/producer_perf_test.py", set(), "tests/command"),
-        ("python/pabal/connect/_storage.py", set(), "tests/connect"),
-        ("python/pabal/_protocol/record_codec.py", set(), "tests/admin"),
-        ("python/pabal/tables/_search/reader.py", set(), "tests/tables"),
-        ("python/pabal/cluster/_topic.py", set(), "tests/tables"),
-        ("python/pabal/_testing/simulation.py", set(), "tests/base/killed_run_test.py"),
-        ("tests/registry/samples.py", set(), "tests/registry"),
-        ("tests/broker/racks_test.py", set(), "tests/broker/racks_test.py"),
+        ("cpp/log/flush.cc", {"unit_data"}, "tests/python/cli/produce_consume_test.py"),
+        ("cpp/streams/stages/sink.cc", {"unit_data"}, "tests/python/streams"),
+        ("cpp/bindings/module.cc", set(), "tests/python/client"),
+        ("tests/core/scenario/raft/votes.txt", {"unit_raft"}, "tests/repo/tidy_test.py"),
+        ("cpp/links/links.cc", set(), "tests/python/admin/links"),
+        ("python/pabal/_client/requests/topics.py", set(), "tests/python/admin"),
+        ("python/pabal/_cli/kafka/producer_perf_test.py", set(), "tests/python/cli"),
+        ("python/pabal/connect/_storage.py", set(), "tests/python/connect"),
+        ("python/pabal/_protocol/record_codec.py", set(), "tests/python/admin"),
+        ("python/pabal/tables/_search/reader.py", set(), "tests/python/tables"),
+        ("python/pabal/cluster/_topic.py", set(), "tests/python/tables"),
+        ("python/pabal/_testing/simulation.py", set(), "tests/python/host/killed_run_test.py"),
+        ("tests/python/registry/server/samples.py", set(), "tests/python/registry/server"),
+        ("tests/system/broker/racks_test.py", set(), "tests/system/broker/racks_test.py"),
         ("docs/guides/clients.md", set(), "tests/repo/docs_test.py"),
     ],
 )
@@ -52,7 +52,7 @@ def test_a_loose_module_selects_tests_of_its_own(name):
 
 def test_a_module_selects_no_tests_of_what_does_not_import_it():
     paths = select(ROOT, ["python/pabal/_console/pages/topics.py"]).paths
-    assert paths - select(ROOT, []).paths == {"tests/console"}
+    assert paths - select(ROOT, []).paths == {"tests/python/console"}
 
 
 @pytest.mark.parametrize(
@@ -83,12 +83,14 @@ def test_a_folder_of_the_core_selects_tests_of_its_own(name):
 
 
 def test_every_folder_of_unit_tests_is_in_a_program():
-    folders = {path.parent.name for path in ROOT.glob("tests/unit/*/*_test.cc")}
+    folders = {path.parent.name for path in ROOT.glob("tests/core/unit/*/*_test.cc")}
     assert set(unit_programs(ROOT)) == folders
 
 
 def test_a_deleted_test_is_not_selected():
-    assert select(ROOT, ["tests/client/gone_test.py"]).paths == {f"tests/{one}" for one in ALWAYS}
+    assert select(ROOT, ["tests/python/client/gone_test.py"]).paths == {
+        f"tests/{one}" for one in ALWAYS
+    }
 
 
 def test_the_table_names_sources_and_tests_that_exist():

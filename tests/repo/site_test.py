@@ -14,8 +14,8 @@ import pytest
 from playwright.sync_api import expect
 
 import pabal
-from console.browser_test import page as tab  # noqa: F401
-from console.browser_test import window  # noqa: F401
+from python.console.browser_test import page as tab  # noqa: F401
+from python.console.browser_test import window  # noqa: F401
 from support.site import members_of, script, search
 
 # What people have asked about Kafka's Python clients, and the section that answers it.

@@ -44,7 +44,7 @@ def test_plain_pytest_names_missing_libraries_and_their_extra(tmp_path):
 
 
 def test_the_two_suites_have_each_test_once():
-    folders = ("tests/base", "tests/cluster", "tests/health")
+    folders = ("tests/python/base", "tests/python/cluster", "tests/python/health")
     short = ids_in(collection("--suite=short", *folders))
     long = ids_in(collection("--suite=long", *folders))
     assert short and long

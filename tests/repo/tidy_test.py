@@ -311,7 +311,7 @@ def own_definitions(path: Path) -> Iterator[tuple[int, str, str]]:
             yield number, line, line
 
 
-@pytest.mark.parametrize("where", ["cpp", "tests/unit"])
+@pytest.mark.parametrize("where", ["cpp", "tests/core/unit"])
 def test_files_of_a_folder_can_be_compiled_as_one(where: str) -> None:
     wrong = []
     for folder in (ROOT / where).iterdir():

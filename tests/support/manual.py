@@ -23,7 +23,7 @@ _BLOCK = re.compile(
 
 def read_page(name: str) -> str:
     """Return the text of a page, named like ``guides/streams``."""
-    # tests/upgrade/examples_test.py puts a page of the last release in the place of today's.
+    # tests/system/upgrade/examples_test.py puts a page of the last release in the place of today's.
     other = Path(os.environ.get("PABAL_OTHER_PAGES", ROOT / "docs"), f"{name}.md")
     path = other if other.exists() else ROOT / "docs" / f"{name}.md"
     return path.read_text(encoding="utf-8")

@@ -54,7 +54,7 @@ def source(messages):
     text = "\n".join(body)
     return f"""// {generated_from("messages and cpp/schema/records")}
 {includes}
-#include "tests/unit/wire/sample.h"
+#include "tests/core/unit/wire/sample.h"
 
 namespace pabal::wire {{
 
@@ -68,7 +68,7 @@ def table(messages):
     declared = "\n".join(f"Sample sample_of_{message.name}();" for message in messages)
     listed = "\n".join(f"        sample_of_{message.name}()," for message in messages)
     return f"""// {generated_from("messages and cpp/schema/records")}
-#include "tests/unit/wire/sample.h"
+#include "tests/core/unit/wire/sample.h"
 
 namespace pabal::wire {{
 

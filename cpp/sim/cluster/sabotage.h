@@ -15,7 +15,7 @@ class Network;
 struct Sabotage {
     std::string id;
     std::string what;      // The defect, to follow "a broker that".
-    std::string scenario;  // The scenario in tests/sim that must detect it.
+    std::string scenario;  // The scenario in tests/core/sim that must detect it.
     // Where the search starts: a seed that detected it, as `pabal-sim --sabotages` prints it.
     std::uint64_t seed = 1;
 };

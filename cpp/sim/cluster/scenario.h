@@ -1,5 +1,5 @@
 // A scenario: the workloads, the faults, and the probes that must be reached, as described by a
-// file in tests/sim. Times are ranges, from which random values are drawn.
+// file in tests/core/sim. Times are ranges, from which random values are drawn.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The scenarios of tests/sim, compiled into the program, so that it has them wherever it is
+// The scenarios of tests/core/sim, compiled into the program, so that it has them wherever it is
 // installed.
 #pragma once
 

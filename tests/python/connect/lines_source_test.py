@@ -1,0 +1,95 @@
+"""`LinesSource` on files that grow, are rotated and are truncated."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pabal.connect import ConfigError, LinesSource
+from pabal.connect._config.definition import configured
+from python.connect.reading import Reader
+
+
+@pytest.fixture
+def path(tmp_path: Path) -> Path:
+    return tmp_path / "access.log"
+
+
+def lines(reader: Reader) -> list[bytes]:
+    return [record.raw_value for record in reader.read()]
+
+
+def test_a_line_is_sent_once_when_it_is_complete(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    path.write_bytes(b"a\r\n\n\xff\nhal")
+    assert lines(reader) == [b"a", b"", b"\xff"]
+    with path.open("ab") as file:
+        file.write(b"f\n" + b"x" * 500_000 + b"\n")
+    assert lines(reader) == [b"half", b"x" * 500_000]
+
+
+@pytest.mark.parametrize("new", [b"a", b"a longer line"])
+def test_a_rewritten_file_is_read_from_its_start(path: Path, new: bytes) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    for line in (b"first", new):
+        path.write_bytes(line + b"\n")
+        assert lines(reader) == [line]
+
+
+def test_a_rotated_file_is_read_to_its_end_first(path: Path) -> None:
+    path.write_bytes(b"a\n")
+    items = Reader(LinesSource(path, "visits")).items()
+    next(items)
+    path.rename(path.with_suffix(".1")).write_bytes(b"a\nb\nunfinished")
+    path.write_bytes(b"c\n")
+    assert [r.raw_value for rest in items for r in rest] == [b"b", b"unfinished", b"c"]
+
+
+def test_configuration_and_offset_of_kafka_connect_are_taken_over(path: Path) -> None:
+    path.write_bytes(b"a\nb\n")
+    config = {"connector.class": "FileStreamSource", "file": str(path), "topic": "visits"}
+    reader = Reader(configured(config))
+    reader.offset = {"position": 2}
+    assert lines(reader) == [b"b"]
+
+
+def test_a_missing_file_is_retried_and_an_unreadable_one_refused(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits", max_line_bytes=4))
+    with pytest.raises(FileNotFoundError):
+        reader.read()
+    path.write_bytes(b"four\nlonger\n")
+    with pytest.raises(ConfigError, match="line at byte 5 .* more than 4 bytes"):
+        reader.read()
+    with pytest.raises(ConfigError, match="not a regular file"):
+        LinesSource(path.parent, "visits").check()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+def test_any_line_end_and_mark_give_the_same_lines(path: Path, encoding: str) -> None:
+    data = "Käse\rb\nc\r\nd\n".encode(encoding)
+    half = len("Käse\rb\nc\r".encode(encoding))
+    reader = Reader(LinesSource(path, "visits", encoding=encoding))
+    path.write_bytes(data[:half])
+    assert lines(reader) == ["Käse".encode(), b"b", b"c"]
+    path.write_bytes(data)
+    assert lines(reader) == [b"d"]
+
+
+@pytest.mark.parametrize(
+    ("data", "encoding", "line"),
+    [("tea\nmilk\n".encode("utf-16"), None, 1), (b"tea\nmilk\n\x81\n", "cp1252", 3)],
+)
+def test_a_file_waits_at_a_line_in_another_encoding(path: Path, data, encoding, line) -> None:
+    path.write_bytes(data)
+    reader = Reader(LinesSource(path, "visits", encoding=encoding))
+    assert len(lines(reader)) == line - 1
+    assert f"line {line} is not" in reader.status["problems"][str(path)]
+
+
+def test_a_last_line_without_an_end_is_named_or_sent(path: Path) -> None:
+    path.write_bytes(b"a\nb")
+    reader = Reader(LinesSource(path, "visits"))
+    assert lines(reader) == [b"a"]
+    assert "held back" in reader.status["warning"]
+    assert lines(Reader(LinesSource(path, "visits", settle_seconds=0))) == [b"a", b"b"]

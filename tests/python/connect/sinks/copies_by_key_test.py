@@ -1,0 +1,205 @@
+"""With its default settings, a copy by key equals ``latest=True``, or its topic stops."""
+
+import json
+import uuid
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from random import Random
+
+import pytest
+
+from pabal.connect import ConnectorFailed
+from pabal.connect._tasks.blocked_topics import Blocked
+from pabal.streams import col, tumbling
+from python.connect.sinks.targets import SQL, record
+from support.seed import SEED, seeds
+
+only_sqlite = pytest.mark.parametrize("kind", ["sqlite"])
+
+NOON = datetime(2026, 1, 31, 12, tzinfo=timezone.utc)
+VALUES = {
+    "integer": lambda n: n,
+    "text": lambda n: ["7", "007", "7.0", "a", "A", "é", "a,b", "[1]"][n],
+    "real": lambda n: n / 2,
+    "decimal": lambda n: Decimal(n * 50).scaleb(-2),
+    "date": lambda n: date(2026, 1, n + 1),
+    "moment": lambda n: NOON + timedelta(seconds=n / 2),
+    "uuid": lambda n: uuid.UUID(int=n),
+    "bytes": lambda n: bytes([n, 255]),
+}
+# The spellings that the keys of one topic take turns in.
+SPELLINGS = {
+    "texts": [lambda n: f"user:{n}"],
+    "longs": [lambda n: n.to_bytes(8, "big")],
+    "arrays": [lambda n: f'[{n},"a"]'],
+    "numbers": [str, lambda n: f'{{"id":{n}}}', lambda n: f'{{"id": {n}}}'],
+    "pairs": [lambda n: f'{{"id":{n},"shop":"a"}}', lambda n: f'{{"shop": "a", "id": {n}}}'],
+}
+
+
+def copy(worker, target, *topics, **settings):
+    """Runs a sink to the end of its topics. The next one goes on from there."""
+    worker.create("copy", {**target.config, "topics": [one.name for one in topics], **settings})
+    try:
+        worker.wait_until_caught_up(timeout=120, retries=0)
+        assert not any(task.rejected for task in worker.status("copy").tasks)
+    finally:
+        worker.delete("copy")
+
+
+def fields(rows):
+    return sorted((row["n"], row.get("phone"), row.get("note")) for row in rows)
+
+
+@pytest.mark.parametrize("kind", SQL)
+@pytest.mark.parametrize("seed", seeds(1, of=8, first=SEED))
+def test_the_copy_of_a_compacted_topic_equals_latest(cluster, worker, target, kind, seed):
+    random, numbers = Random(f"{kind} {seed}"), iter(range(10**6))
+    names = [*SPELLINGS, *VALUES, *(f"{name}_and_shop" for name in VALUES)]
+    topics = [
+        cluster.create_topic(name, 1 if name in SPELLINGS else random.choice([1, 3]), compact=True)
+        for name in random.sample(names, len(names) if kind == "sqlite" else 8)
+    ]
+
+    def write(topic, ids, *, is_delete):
+        optional = [random.sample(["phone", "note"], random.randrange(3)) for _ in ids]
+        rows = [{"n": next(numbers), **dict.fromkeys(own, "x")} for own in optional]
+        if topic.name in SPELLINGS:
+            keys = list(map(random.choice(SPELLINGS[topic.name]), ids))
+            return topic.write([None] * len(ids) if is_delete else rows, keys=keys)
+        value, has_shop, _ = topic.name.partition("_and_shop")
+        keys = [{"id": VALUES[value](id)} | ({"shop": "a"} if has_shop else {}) for id in ids]
+        if is_delete:
+            keys = keys if has_shop else [key["id"] for key in keys]
+            return topic.write([None] * len(ids), keys=keys)
+        return topic.write(
+            [key | row for key, row in zip(keys, rows, strict=True)], key=list(keys[0])
+        )
+
+    for _ in range(3):
+        for topic in topics:
+            for is_delete in random.sample([False, False, True], 3):
+                write(topic, random.choices(range(8), k=4), is_delete=is_delete)
+        copy(worker, target, *topics)
+        for topic in topics:
+            expected = fields(topic.read(latest=True).values)
+            assert fields(target.read(topic.name)) == expected, topic.name
+
+
+@only_sqlite
+@pytest.mark.parametrize("key", [["id"], ["id", "shop"]])
+def test_events_are_appended_until_a_tombstone_comes(cluster, worker, target, key):
+    orders, row = cluster.create_topic("orders"), {"id": 1, "shop": "a"}
+    orders.write([row, row], key=key)
+    orders.write([None], keys=[row if key[1:] else 1])
+    with pytest.raises(ConnectorFailed, match="has a tombstone, but its rows are appended"):
+        copy(worker, target, orders)
+    assert target.rows() == [row, row]
+    copy(worker, target, orders, key_from="none", deletes=False)
+    assert target.rows() == [row, row]
+
+
+@only_sqlite
+def test_a_users_table_gets_a_compacted_topic_by_key(cluster, worker, target):
+    target.execute("create table orders (id int, cups int)")
+    orders = cluster.create_topic("orders", compact=True)
+    orders.write([{"id": id, "cups": cups} for cups, id in enumerate([1, 2, 1])], key="id")
+    orders.write([None], keys=[2])
+    with pytest.raises(ConnectorFailed, match="compacted, but table orders has no primary key"):
+        copy(worker, target, orders)
+    target.execute("drop table orders")
+    target.execute("create table orders (id int primary key, cups int)")
+    copy(worker, target, orders)
+    assert target.rows() == [{"id": 1, "cups": 2}]
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_the_key_is_turned_into_lower_case_too(cluster, worker, target):
+    orders = cluster.create_topic("orders", compact=True)
+    orders.write([{"ID": 1, "Cups": 1}, {"ID": 1, "Cups": 2}], key="ID")
+    copy(worker, target, orders, lower_case=True)
+    assert target.rows() == [{"id": 1, "cups": 2}]
+
+
+@only_sqlite
+def test_a_tombstone_that_lacks_the_chosen_key_stops_its_topic(target):
+    with pytest.raises(Blocked, match=r"lacks a value for its key \(id, shop\)"):
+        target.task(key=["id", "shop"]).write({"id": 1, "shop": "a"}, record(None, "1/a"))
+
+
+@pytest.mark.parametrize("kind", SQL)
+def test_a_record_clears_only_the_columns_of_its_topic(target):
+    columns = "phone text, mine text, state varchar(9) not null default 'new'"
+    target.execute(f"create table orders (id int primary key, {columns})")
+    target.task().write(record({"id": 1, "phone": "555", "state": "paid"}, {"id": 1}))
+    target.execute("update orders set mine = 'note'")
+    target.task(partial_updates=True).write(record({"id": 1}, {"id": 1}))
+    assert target.rows()[0]["phone"] == "555"
+    target.task().write(*(record({"id": id}, {"id": id}) for id in (1, 2)))
+    rows = [tuple(row.values()) for row in target.rows()]
+    assert rows == [(1, None, "note", "paid"), (2, None, None, "new")]
+
+
+@only_sqlite
+@pytest.mark.parametrize(
+    ("key", "reason"),
+    [({"shop": 1}, "keys have different columns"), ({"id": 2}, "is 1 in the row but 2 in its key")],
+)
+def test_rows_with_different_keys_do_not_replace_each_other(target, key, reason):
+    rows = [{"id": 1, "shop": shop} for shop in (0, 1)]
+    with pytest.raises(Blocked, match=reason):
+        target.task().write(record(rows[0], {"id": 1}), record(rows[1], key))
+    assert target.rows() == rows[:1]
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "delta"])
+def test_a_second_table_stops_its_topic_also_after_a_restart(cluster, worker, target):
+    orders = cluster.create_topic("orders", partitions=1)
+
+    def change(table):
+        with cluster.producer() as producer:
+            row, headers = json.dumps({"id": 1, "of": table}), {"op": "insert", "table": table}
+            producer.send("orders", row, key='{"id":1}', headers=headers)
+        copy(worker, target, orders, mode="upsert")
+
+    change("north")
+    with pytest.raises(ConnectorFailed, match="the tables north and south"):
+        change("south")
+    assert target.rows() == [{"id": 1, "of": "north"}]
+
+
+@only_sqlite
+@pytest.mark.parametrize("primary_key", ["shop", "shop, window_start"])
+def test_windows_do_not_replace_each_other(cluster, worker, target, primary_key):
+    sales = [{"shop": "a", "at": NOON + timedelta(hours=hours)} for hours in range(3)]
+    cluster.create_topic("sales").write(sales)
+    program = cluster.streams("shop", application_server="off")
+    windows = program.stream("sales", time="at").group_by("shop").window(tumbling(hours=1), grace=0)
+    windows.agg(n=col("shop").len()).to("orders")
+    program.run(until="end", close_windows=True)
+    target.execute(f"create table orders (shop, window_start, primary key ({primary_key}))")
+    if primary_key == "shop":
+        with pytest.raises(ConnectorFailed, match="change the table's primary key"):
+            copy(worker, target, cluster.topic("orders"))
+    else:
+        copy(worker, target, cluster.topic("orders"))
+        assert len(target.read()) == 3
+
+
+@only_sqlite
+@pytest.mark.parametrize("is_cleaned", [False, True])
+def test_a_copy_stops_if_it_may_have_missed_a_tombstone(cluster, worker, target, is_cleaned):
+    config = {"segment.ms": 1000, "min.cleanable.dirty.ratio": 0} if is_cleaned else {}
+    orders = cluster.create_topic("orders", 1, compact=True, config=config)
+    orders.write([{"id": 1}, {"id": 2}], key="id")
+    copy(worker, target, orders)
+    orders.write([None], keys=[1])
+    for id in range(3, 6):
+        cluster.clock.advance(days=1.5)
+        orders.write({"id": id}, key="id")
+    if is_cleaned:
+        with pytest.raises(ConnectorFailed, match=r"delete\.retention\.ms"):
+            copy(worker, target, orders)
+    else:
+        copy(worker, target, orders)
+        assert target.ids() == [2, 3, 4, 5]

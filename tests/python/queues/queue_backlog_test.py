@@ -1,0 +1,66 @@
+"""What waiting jobs cost the others, what a worker is sent, and what outlives a leader."""
+
+import random
+import time
+
+import pytest
+
+import pabal
+from python.queues.queue_setup import Office, drain, take, tried
+
+
+def sent_bytes(cluster):
+    lines = cluster.broker(0).metrics().splitlines()
+    (line,) = [one for one in lines if one.startswith("pabal_network_sent_bytes_total")]
+    return int(line.split()[1])
+
+
+def test_waiting_jobs_hold_up_no_others(cluster, own_office):
+    own_office.admin.alter_configs(
+        "group", own_office.group, {"share.partition.max.record.locks": 100}
+    )
+    own_office.send(*map(str, range(600)))
+    queue = own_office.queue(retry_delay=3600)
+    for _ in range(6):
+        for job in take(queue, 100):
+            if job.offset % 3:
+                job.accept()
+            else:
+                job.release()
+    assert queue.flush()
+    cluster.clock.advance(hours=1)
+    assert sorted(drain(queue)) == sorted((str(number), 2) for number in range(0, 600, 3))
+
+
+@pytest.mark.parametrize("compression", ["none", "zstd"])
+def test_a_worker_is_sent_only_its_own_records_of_a_batch(cluster, own_office, compression):
+    seeded, now = random.Random(1), int(time.time() * 1000)
+    values = [seeded.randbytes(seeded.randrange(2000)) for _ in range(200)]
+    with cluster.producer(compression_type=compression, linger_ms=1000, batch_size=1 << 20) as bulk:
+        for number, value in enumerate(values):
+            bulk.send(own_office.topic, value, key=str(number), timestamp=now - number)
+    queue = own_office.queue()
+    before, jobs = sent_bytes(cluster), []
+    while len(jobs) < len(values):
+        jobs += take(queue, min(seeded.randint(1, 5), len(values) - len(jobs)))
+    assert sent_bytes(cluster) - before < 2 * sum(map(len, values))
+    assert [(job.offset, job.key, job.value, job.timestamp) for job in jobs] == [
+        (number, b"%d" % number, value, now - number) for number, value in enumerate(values)
+    ]
+
+
+def test_a_restart_keeps_a_delay_and_costs_no_try():
+    with pabal.Cluster() as cluster, Office(cluster.bootstrap_servers) as office:
+        office.send("delayed", "held")
+        queue = office.queue(retry_delay=3600)
+        take(queue, 2)[0].release()
+        assert queue.flush()
+        cluster.broker(0).restart()
+        other = office.queue()
+        (held,) = take(other)
+        assert tried([held]) == [("held", 1)]
+        held.accept()
+        cluster.clock.advance(minutes=50)
+        assert other.poll(0.02) == []
+        cluster.clock.advance(minutes=10)
+        assert tried(take(other)) == [("delayed", 2)]
