@@ -85,7 +85,7 @@ class Connected:
 
     def __reduce__(self) -> NoReturn:
         kind = type(self)
-        package = "pabal.aio" if kind.__module__ == "pabal.aio" else "pabal"
+        package = "pabal.aio" if kind.__module__.endswith("aio") else "pabal"
         raise TypeError(
             f"a {package}.{kind.__name__} cannot be pickled: its connections belong to this "
             "process; pass bootstrap_servers instead, and create another one there"

@@ -6,7 +6,10 @@ from typing import TYPE_CHECKING
 
 from pabal._base.arguments import GroupName, TopicName
 from pabal._base.guesses import guiding
-from pabal._client import aio
+from pabal._client.consuming.aio import Consumer
+from pabal._client.producing.aio import Producer
+from pabal._queues.aio import Queue
+from pabal.admin._aio import Admin
 from pabal.cluster._backend import Backend
 
 if TYPE_CHECKING:
@@ -35,9 +38,9 @@ class AsyncioClients:
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[ProducerArguments],
-    ) -> aio.Producer:
+    ) -> Producer:
         """Return a `pabal.aio.Producer` that is connected to the cluster."""
-        return aio.Producer(**self._backend.client_arguments(config, user, listener))
+        return Producer(**self._backend.client_arguments(config, user, listener))
 
     def consumer(
         self,
@@ -45,9 +48,9 @@ class AsyncioClients:
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[ConsumerArguments],
-    ) -> aio.Consumer:
+    ) -> Consumer:
         """Return a `pabal.aio.Consumer` that is connected to the cluster."""
-        return aio.Consumer(*topics, **self._backend.client_arguments(config, user, listener))
+        return Consumer(*topics, **self._backend.client_arguments(config, user, listener))
 
     def queue(
         self,
@@ -56,10 +59,10 @@ class AsyncioClients:
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[QueueArguments],
-    ) -> aio.Queue:
+    ) -> Queue:
         """Return a `pabal.aio.Queue` that is connected to the cluster."""
         arguments = self._backend.client_arguments(config, user, listener)
-        return aio.Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
+        return Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
 
     def admin(
         self,
@@ -67,6 +70,6 @@ class AsyncioClients:
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[AdminSettings],
-    ) -> aio.Admin:
+    ) -> Admin:
         """Return a `pabal.aio.Admin` that is connected to the cluster."""
-        return aio.Admin(**self._backend.client_arguments(config, user, listener))
+        return Admin(**self._backend.client_arguments(config, user, listener))

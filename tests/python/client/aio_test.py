@@ -11,8 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 import pabal
-from pabal import errors
-from pabal._client import aio
+from pabal import aio, errors
 from support.clients_world import fresh
 
 

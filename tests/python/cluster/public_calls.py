@@ -141,7 +141,7 @@ class Scene:
 
     def call(self, target, name, dice):
         """Use one member of an object, and return the result."""
-        if type(target).__module__ == "pabal.aio":
+        if type(target).__module__.endswith("aio"):
             return self._in_loop(self._call, target, name, dice)
         return self._call(target, name, dice)
 

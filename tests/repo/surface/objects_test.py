@@ -53,7 +53,7 @@ def parameters() -> list[Any]:
 
 def is_called(case: Any) -> bool:
     entry = case.values[0]
-    is_async = inspect.iscoroutinefunction(entry) or entry.__module__ == "pabal.aio"
+    is_async = inspect.iscoroutinefunction(entry) or entry.__module__.endswith("aio")
     return not is_async and not re.fullmatch("|".join(ONLY_DECLARED), case.id)
 
 
