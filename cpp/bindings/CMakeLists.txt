@@ -41,8 +41,8 @@ if(PABAL_SHARED)
             "import ctypes, os, sys; ctypes.CDLL(sys.argv[1], os.RTLD_NOW)" $<TARGET_FILE:_core>)
 endif()
 set(generated ${CMAKE_BINARY_DIR}/generated/python/pabal)
-install(FILES ${generated}/config.py ${generated}/errors.py ${generated}/record_layouts.py
-    DESTINATION pabal COMPONENT python)
+install(FILES ${generated}/config.py ${generated}/errors.py DESTINATION pabal COMPONENT python)
+install(FILES ${generated}/record_layouts.py DESTINATION pabal/_protocol COMPONENT python)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/notebooks DESTINATION pabal COMPONENT python
     FILES_MATCHING PATTERN "*.ipynb" REGEX "/(\\.ipynb_checkpoints|__pycache__)$" EXCLUDE)
 

@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from pabal._testing.early_cluster import EarlyCluster
     from pabal._testing.fault_search import FaultSearch
     from pabal._testing.sharing import SharedClusters
-    from pabal.admin._links import Link
+    from pabal.admin._links.link import Link
     from pabal.cluster import Cluster, Security, Topic
     from pabal.cluster._autopsy import Start
     from pabal.cluster._broker import Isolation

@@ -17,7 +17,8 @@ from pabal._cli.connection import administrator
 from pabal._cli.parser import CommandParser, byte_rate, did_you_mean
 from pabal._cli.terminal import print_json, print_table
 from pabal._client.client_config import SECURITY
-from pabal.admin._links import FailOver, Link
+from pabal.admin._links import FailOver
+from pabal.admin._links.link import Link
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]

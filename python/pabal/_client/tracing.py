@@ -1,8 +1,4 @@
-"""Traces that pass from the sender of a record to its handler, with OpenTelemetry.
-
-It needs the extra ``opentelemetry``. A client with ``tracing=True`` uses the program's tracer
-provider and propagators. Spans follow the semantic conventions for messaging and for Kafka.
-"""
+"""OpenTelemetry's spans for sent and handled records."""
 
 from __future__ import annotations
 

@@ -1,11 +1,4 @@
-"""The administrator's client: topics, settings, records, groups, security and the cluster.
-
->>> import pabal
->>> with pabal.Cluster() as cluster, cluster.admin() as admin:
-...     admin.create_topic("orders", partitions=2, config={"retention.ms": 60_000})
-...     admin.describe_configs("topic", "orders")["retention.ms"].value
-'60000'
-"""
+"""`Admin`. Its methods check their arguments, and leave the work to `pabal._client.requests`."""
 
 from __future__ import annotations
 
@@ -86,35 +79,11 @@ if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
     from pabal._client.settings import AdminSettings
-    from pabal.admin._links import Link
     from pabal.admin._links.creation import Patterns
+    from pabal.admin._links.link import Link
     from pabal.admin._links.session import Site
 
-__all__ = [
-    "Acl",
-    "AclFilter",
-    "Admin",
-    "BrokerNode",
-    "ClusterDescription",
-    "ConfigEntry",
-    "DamagedRange",
-    "DelegationToken",
-    "DeletedTopic",
-    "FeatureDescription",
-    "GroupDescription",
-    "GroupListing",
-    "LogDir",
-    "ProducerState",
-    "QuorumDescription",
-    "QuorumReplica",
-    "Quota",
-    "Reassignment",
-    "ReplicaLog",
-    "ReplicaSize",
-    "TopicDescription",
-    "TransactionDescription",
-    "TransactionListing",
-]
+__all__ = ["Admin"]
 
 Partition = tuple[str, int]
 _Partition = TypeVar("_Partition", bound=Partition)  # The keys of a mapping are invariant.

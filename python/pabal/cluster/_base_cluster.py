@@ -50,8 +50,8 @@ if TYPE_CHECKING:
     from pabal._protocol.acls import Acl
     from pabal._queues import Queue
     from pabal.admin._admin import Admin
-    from pabal.admin._links import Link
     from pabal.admin._links.creation import Patterns
+    from pabal.admin._links.link import Link
     from pabal.cluster._aio import AsyncioClients
     from pabal.connect._worker import Worker
     from pabal.registry import Registry

@@ -1,10 +1,5 @@
-"""A schema registry for Avro, JSON Schema and Protobuf, with the REST interface of Confluent's.
+"""A schema registry for Avro, JSON Schema and Protobuf, with the REST interface of Confluent's."""
 
-A request passes through ``routes``, which reads a ``catalog`` or has ``changes`` decide on new
-records. ``store`` keeps the records in a topic. ``compatibility`` compares schemas, with a module
-for each format.
-"""
+from pabal._base.lazy import names_of_stub
 
-from pabal.registry._server.server import Registry
-
-__all__ = ["Registry"]
+__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)

@@ -1,19 +1,5 @@
-"""A topic as a table: the parts with which `pabal.Topic` writes and reads rows and frames."""
+"""A topic as a table: the options and the results of `pabal.Topic.read` and `pabal.Topic.write`."""
 
-from pabal.tables._options import ColumnOptions, FileOptions, FrameOptions, ReadOptions, WaitOptions
-from pabal.tables._row import Row
-from pabal.tables._row_headers import RowHeaders
-from pabal.tables._row_list import Rows
-from pabal.tables._topic_config import TopicConfig
+from pabal._base.lazy import names_of_stub
 
-__all__ = [
-    "ColumnOptions",
-    "FileOptions",
-    "FrameOptions",
-    "ReadOptions",
-    "Row",
-    "RowHeaders",
-    "Rows",
-    "TopicConfig",
-    "WaitOptions",
-]
+__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pabal._client.serializing.serializers import Deserializer, Format
     from pabal._protocol.positions import Position
     from pabal.registry._client import RegistryClient
-    from pabal.streams import Expr
+    from pabal.tables._expressions.expr import Expr
     from pabal.tables._row import Row
 
 __all__ = [

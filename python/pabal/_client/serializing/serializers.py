@@ -1,18 +1,4 @@
-"""Serializers turn objects into the bytes of keys and values; deserializers turn them back.
-
-A serializer is any callable that takes an object and returns bytes, or None for a tombstone. A
-deserializer takes bytes and returns an object. This module has Kafka's own, and JSON. If a
-serializer has a method ``for_topic(data, topic, field)``, producers call that instead.
-
-Every argument for a serializer or deserializer also takes the name of one in this module:
-``"json"``, ``"string"``, ``"bytes"``, ``"short"``, ``"integer"``, ``"long"``, ``"double"`` or
-``"uuid"``.
-
->>> long_serializer(7)
-b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
->>> json_deserializer(json_serializer({"id": 1}))
-{'id': 1}
-"""
+"""Kafka's own serializers and JSON, and what clients do with any serializer."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ _TOPIC_CONFIG = {"delete.retention.ms": 10 * 365 * 86_400_000}
 _READ_SECONDS = 3.0
 _UNAVAILABLE = (errors.KafkaError, OSError)
 
-_log = logging.getLogger(__name__)
+_log = logging.getLogger("pabal.registry.store")
 
 
 class Store:

@@ -37,7 +37,7 @@ from pabal.tables._search.key_choice import KeySieve
 from pabal.tables._search.terms import Term
 
 if TYPE_CHECKING:
-    from pabal.streams import Expr
+    from pabal.tables._expressions.expr import Expr
     from pabal.tables._rows.avro_defaults import AvroDefaults
 
 _REGISTRY_SECONDS = 2.0

@@ -22,7 +22,7 @@ from pabal.tables._search.terms import VALUE, FilterError, LateFieldError, Term,
 
 if TYPE_CHECKING:
     from pabal.registry._client import RegistryClient
-    from pabal.streams import Expr
+    from pabal.tables._expressions.expr import Expr
     from pabal.tables._search.decoding import Part, RecordDecoder
     from pabal.tables._search.part_view import PartView
 

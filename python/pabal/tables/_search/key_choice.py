@@ -26,7 +26,7 @@ from pabal.tables._search.number_keys import forms_of
 from pabal.tables._search.terms import KEY, Term, all_of, any_of, call, constant
 
 if TYPE_CHECKING:
-    from pabal.streams import Expr
+    from pabal.tables._expressions.expr import Expr
 
 
 class KeySieve(Sieve):

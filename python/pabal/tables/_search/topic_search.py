@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
     from pabal.registry._client import RegistryClient
-    from pabal.streams import Expr
+    from pabal.tables._expressions.expr import Expr
 
 __all__ = ["Search", "newest", "search"]
 

@@ -16,7 +16,8 @@ import pytest
 from confluent_kafka import KafkaError, TopicPartition
 
 import pabal
-from pabal.admin._links import Link, LinkError
+from pabal.admin._links import LinkError
+from pabal.admin._links.link import Link
 from python.admin.links.clusters import small_cluster
 from support.clients_world import eventually, read
 from support.kafka import KafkaBroker, KafkaReference

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import pabal
-from pabal.admin._links import Link
+from pabal.admin._links.link import Link
 from python.admin.links.clusters import small_cluster
 from python.admin.links.inspection import commit, committed, send, values
 

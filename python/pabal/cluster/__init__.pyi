@@ -1,0 +1,16 @@
+from ._base_cluster import BaseCluster as BaseCluster
+from ._broker import Broker as Broker
+from ._clock import Clock as Clock
+from ._cluster import Cluster as Cluster
+from ._connected_cluster import ConnectedCluster as ConnectedCluster
+from ._faults import Application as Application
+from ._faults import ApplicationError as ApplicationError
+from ._faults import NeverFiredError as NeverFiredError
+from ._faults import Request as Request
+from ._faults import Requests as Requests
+from ._partition import Partition as Partition
+from ._racks import Rack as Rack
+from ._remote_broker import RemoteBroker as RemoteBroker
+from ._security import Security as Security
+from ._topic import PartitionState as PartitionState
+from ._topic import Topic as Topic

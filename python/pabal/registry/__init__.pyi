@@ -1,0 +1,1 @@
+from ._server.server import Registry as Registry

@@ -1,0 +1,9 @@
+from ._options import ColumnOptions as ColumnOptions
+from ._options import FileOptions as FileOptions
+from ._options import FrameOptions as FrameOptions
+from ._options import ReadOptions as ReadOptions
+from ._options import WaitOptions as WaitOptions
+from ._row import Row as Row
+from ._row_headers import RowHeaders as RowHeaders
+from ._row_list import Rows as Rows
+from ._topic_config import TopicConfig as TopicConfig
