@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 
 from pabal import Cluster
-from pabal.connect import ConnectorFailed
+from pabal.connect import ConfigError, ConnectorFailed, LinesSource
+from pabal.connect._config import catalog, fields
 from pabal.connect._config.files import read_files
+from pabal.connect._config.permissions import Permissions
 from python.connect.rest_test import CONFIG, Client
 
 PUT = "PUT /connectors/one/config"
@@ -132,3 +134,27 @@ def test_the_topic_of_a_group_is_limited_too(cluster: Cluster, tmp_path: Path) -
         worker.restart("one")
         with pytest.raises(ConnectorFailed, match=reason):
             worker.wait_until_caught_up(retries=0)
+
+
+@pytest.mark.parametrize("module", ["", ".sources.lines", "._sources.lines"])
+def test_a_built_in_class_is_found_under_each_module_that_it_has_had(module):
+    with fields.checking_imports(Permissions().check_import):
+        assert catalog.find(f"pabal.connect{module}:LinesSource") is LinesSource
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "pabal.connect:Worker",
+        "pabal.connect:sys.exit",
+        "pabal.connect:CsvSink.__init__",
+        "pabal.connect._config.fields:imported",
+        "pabal._host.programs:run_server",
+    ],
+)
+def test_others_may_name_nothing_else_of_the_package(name):
+    with (
+        fields.checking_imports(Permissions().check_import),
+        pytest.raises(ConfigError, match="does not load"),
+    ):
+        fields.imported(name)

@@ -9,24 +9,24 @@ from pabal.connect._config.kafka_config import suggestion
 ENTRY_POINT_GROUP = "pabal.connectors"
 
 BUILT_IN = {
-    "csv-source": "pabal.connect._sources.text_files:CsvSource",
-    "jsonl-source": "pabal.connect._sources.text_files:JsonLinesSource",
-    "lines-source": "pabal.connect._sources.lines:LinesSource",
-    "mysql-source": "pabal.connect._sources.mysql:MysqlSource",
-    "postgres-source": "pabal.connect._sources.postgres:PostgresSource",
-    "sqlite-source": "pabal.connect._sources.sqlite:SqliteSource",
-    "table-source": "pabal.connect._sources.table:TableSource",
-    "csv-sink": "pabal.connect._sinks.text_files:CsvSink",
-    "delta-sink": "pabal.connect._sinks.delta:DeltaSink",
-    "duckdb-sink": "pabal.connect._sinks.duckdb:DuckdbSink",
-    "http-sink": "pabal.connect._sinks.http:HttpSink",
-    "iceberg-sink": "pabal.connect._sinks.iceberg:IcebergSink",
-    "jsonl-sink": "pabal.connect._sinks.text_files:JsonLinesSink",
-    "lines-sink": "pabal.connect._sinks.lines:LinesSink",
-    "mysql-sink": "pabal.connect._sinks.mysql:MysqlSink",
-    "parquet-sink": "pabal.connect._sinks.parquet:ParquetSink",
-    "postgres-sink": "pabal.connect._sinks.postgres:PostgresSink",
-    "sqlite-sink": "pabal.connect._sinks.sqlite:SqliteSink",
+    "csv-source": "pabal.connect:CsvSource",
+    "jsonl-source": "pabal.connect:JsonLinesSource",
+    "lines-source": "pabal.connect:LinesSource",
+    "mysql-source": "pabal.connect:MysqlSource",
+    "postgres-source": "pabal.connect:PostgresSource",
+    "sqlite-source": "pabal.connect:SqliteSource",
+    "table-source": "pabal.connect:TableSource",
+    "csv-sink": "pabal.connect:CsvSink",
+    "delta-sink": "pabal.connect:DeltaSink",
+    "duckdb-sink": "pabal.connect:DuckdbSink",
+    "http-sink": "pabal.connect:HttpSink",
+    "iceberg-sink": "pabal.connect:IcebergSink",
+    "jsonl-sink": "pabal.connect:JsonLinesSink",
+    "lines-sink": "pabal.connect:LinesSink",
+    "mysql-sink": "pabal.connect:MysqlSink",
+    "parquet-sink": "pabal.connect:ParquetSink",
+    "postgres-sink": "pabal.connect:PostgresSink",
+    "sqlite-sink": "pabal.connect:SqliteSink",
 }
 # Java connectors, and the class that translates the settings of each.
 JAVA = {
@@ -72,11 +72,8 @@ def find(name: str, *, is_sink: bool = False) -> type[Connector]:
 
 def name_of(kind: type) -> str | None:
     """Return the name of a built-in class."""
-    for name, location in BUILT_IN.items():
-        module, _, attribute = location.partition(":")
-        if attribute == kind.__name__ and kind.__module__.startswith(module):
-            return name
-    return None
+    location = f"pabal.connect:{kind.__name__}" if kind.__module__.startswith("pabal.") else None
+    return next((name for name in BUILT_IN if BUILT_IN[name] == location), None)
 
 
 def _full_name(name: str) -> str:

@@ -7,6 +7,7 @@ import enum
 import importlib
 import json
 import os
+import re
 import sys
 import types
 from collections import abc
@@ -172,6 +173,8 @@ def checking_imports(check: abc.Callable[[str], None]) -> abc.Iterator[None]:
 
 def imported(name: str) -> Any:
     """Return the class or function that is named as ``module:name``."""
+    # Stored configurations may name a class of pabal with the module that then defined it.
+    name = re.sub(r"^pabal\.connect\.[\w.]+:", "pabal.connect:", name)
     module, _, attributes = name.partition(":")
     if not all(word.isidentifier() for word in (*module.split("."), *attributes.split("."))):
         raise ConfigError(f"invalid name {name!r}: expected module:name")

@@ -69,11 +69,7 @@ class Permissions:
         module, _, attribute = name.partition(":")
         if name in catalog.BUILT_IN.values() or name in catalog.plugins().values():
             return
-        if f"{module}.".startswith("pabal.connect."):
-            found = getattr(importlib.import_module(module), attribute, None)
-            if isinstance(found, type) and issubclass(found, Connector):
-                return
-        elif self._is_listed(module) or self._is_own(module):
+        if self._is_listed(module) or self._is_own(module):
             # A module also offers all that it has imported, such as os.system.
             found = importlib.import_module(module)
             for word in attribute.split("."):
