@@ -24,6 +24,9 @@ from ._client.dead_letters.final_error import FinalError as FinalError
 from ._client.producing.producer import Producer as Producer
 from ._client.producing.producer import RecordMetadata as RecordMetadata
 from ._console import Console as Console
+from ._core import ArrowBatch as ArrowBatch
+from ._core import BulkDelivery as BulkDelivery
+from ._core import DeliveryFuture as DeliveryFuture
 from ._protocol.acls import Acl as Acl
 from ._protocol.acls import AclFilter as AclFilter
 from ._protocol.records import Record as Record

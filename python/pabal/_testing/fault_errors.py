@@ -18,7 +18,7 @@ _STOPS = {
     "confluent_kafka": "KafkaException",
     "kafka.errors": "KafkaError",
     "pabal.errors": "PabalError",
-    "pabal.cluster._faults": "ApplicationError",
+    "pabal.cluster._faults.supervisor": "ApplicationError",
 }
 # What a test raises when it uses a record that is not there, as in `consumer.poll(10).value()`.
 _OF_ABSENCE = (AttributeError, IndexError, KeyError, StopIteration, TypeError, queue.Empty)

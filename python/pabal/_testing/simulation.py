@@ -207,6 +207,8 @@ class InvariantViolated(PabalError):
         The result of the run.
     """
 
+    __module__ = "pabal"
+
     def __init__(self, result: SimulationResult) -> None:
         last = "".join(
             f"\n  {event.seconds:10.3f} s  {event.what}" for event in result.history[-5:]

@@ -58,6 +58,8 @@ class Rejected(Exception):
         Stored in a header of the dead letter.
     """
 
+    __module__ = "pabal.connect"
+
     def __init__(self, record: RecordOrPlace | None, reason: str) -> None:
         super().__init__(reason)
         self.record = record

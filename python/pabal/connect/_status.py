@@ -18,6 +18,8 @@ _BY_URGENCY: list[State] = ["FAILED", "RETRYING", "UNASSIGNED", "RUNNING", "PAUS
 class ConnectorFailed(PabalError):
     """A connector that was waited for has failed."""
 
+    __module__ = "pabal.connect"
+
 
 class ConnectorExists(PabalError):
     """The REST interface was asked to add a connector under a name that is taken."""
@@ -25,6 +27,8 @@ class ConnectorExists(PabalError):
 
 class UnknownConnector(PabalError):
     """There is no connector or task of that name."""
+
+    __module__ = "pabal.connect"
 
 
 @dataclass

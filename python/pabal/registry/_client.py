@@ -51,6 +51,8 @@ class RegistryError(PabalError):
         The registry's own code, such as 40401 for an unknown subject.
     """
 
+    __module__ = "pabal.registry_client"
+
     def __init__(self, message: str, status: int = 0, code: int = 0) -> None:
         super().__init__(message)
         self.status = status

@@ -30,6 +30,8 @@ class FailedRecordError(StreamsError):
         The step, the record and the reason.
     """
 
+    __module__ = "pabal.streams"
+
     failure: Failure
 
 

@@ -22,6 +22,8 @@ TASK_COLUMNS = ("task", "role", "reads", "lag", "failed", "late")
 class StreamsError(PabalError):
     """An instance of a program cannot start, has failed, or has stopped."""
 
+    __module__ = "pabal.streams"
+
 
 class InputReport(TypedDict):
     """A partition that a task reads: an input if the task is active, or else a changelog."""

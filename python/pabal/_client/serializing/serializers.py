@@ -51,6 +51,8 @@ class RegistryUnavailableError(ConnectionError):
     It never becomes a `SerializationError`: the record may be fine, so retry it and do not skip it.
     """
 
+    __module__ = "pabal.serializers"
+
 
 class SerializationError(ValueError):
     """A key or value that cannot be serialized, or bytes that cannot be deserialized.
@@ -64,6 +66,8 @@ class SerializationError(ValueError):
     field : str
         ``"key"`` or ``"value"``.
     """
+
+    __module__ = "pabal.serializers"
 
     def __init__(
         self, topic: str, field: str, reason: str, partition: int | None, offset: int | None

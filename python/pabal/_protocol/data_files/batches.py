@@ -70,6 +70,8 @@ class CorruptFileError(PabalError):
     orders-0/00000000000000000000.log: at byte 412: batch is truncated
     """
 
+    __module__ = "pabal.data_files"
+
     def __init__(self, path: FilePath, position: int, reason: str) -> None:
         super().__init__(f"{os.fspath(path)}: at byte {position}: {reason}")
         self.path = os.fspath(path)

@@ -16,6 +16,8 @@ from pabal.errors import PabalError
 class BackupError(PabalError):
     """A backup cannot be made, read or restored."""
 
+    __module__ = "pabal.admin"
+
 
 class DamageError(BackupError):
     """An object is missing, or is not what was written."""

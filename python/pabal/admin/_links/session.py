@@ -32,6 +32,8 @@ _MOST_RECORDS = 5000  # In one request to the controller, which takes twice as m
 class LinkError(PabalError):
     """A link cannot do what was asked. The message says why, and what to do."""
 
+    __module__ = "pabal.admin"
+
 
 def listed(texts: Collection[str], separator: str = "; ") -> str:
     """The first few texts, and how many more there are.

@@ -27,6 +27,8 @@ _UNCOUNTED = ("cut_clients", "delay_clients", "cut_brokers", "delay_brokers", "d
 class NeverFiredError(AssertionError):
     """No request has met a fault by the end of its block, so the block has not tested it."""
 
+    __module__ = "pabal.cluster"
+
 
 class Row(NamedTuple):
     """A fault as the brokers' table has it. ``times`` is negative if there is no limit."""

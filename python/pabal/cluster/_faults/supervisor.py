@@ -19,6 +19,8 @@ GRACE_SECONDS = 10.0  # Between SIGTERM and SIGKILL, as in Docker.
 class ApplicationError(RuntimeError):
     """An application has not started, or has ended when it should not. Shows its last output."""
 
+    __module__ = "pabal.cluster"
+
 
 class Supervisor:
     """The processes of an application. It has no thread: each call of `status` looks after them.

@@ -9,6 +9,8 @@ class ConfigError(ValueError):
     It is the only error that ends a task. The worker retries after all others.
     """
 
+    __module__ = "pabal.connect"
+
 
 class TopicRefused(ConfigError):
     """The records of one topic cannot be written. A database source goes on with its others."""

@@ -23,6 +23,8 @@ _GAP = "gap"
 class IncompatibleProgramError(PabalError):
     """A changed program cannot use the state of its earlier version."""
 
+    __module__ = "pabal.streams"
+
 
 class FieldHistory(NamedTuple):
     """What a field was in earlier versions, whose rows may still be stored."""

@@ -25,6 +25,8 @@ _log = logging.getLogger("pabal.streams")
 class UnsuitableTopicError(PabalError):
     """A topic is missing, or its partitions or records do not suit the program."""
 
+    __module__ = "pabal.streams"
+
 
 def check_hashes(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) -> None:
     """Refuse a source whose newest records are not where Kafka's default hash puts their keys.

@@ -35,6 +35,8 @@ class FilterError(ValueError):
     invalid filter at character 5: expected a field
     """
 
+    __module__ = "pabal.search"
+
     def __init__(self, reason: str, position: int | None = None) -> None:
         super().__init__(reason, position)
         self.position = position
