@@ -120,7 +120,7 @@ def test_inline_commands_exist(command: str) -> None:
 
 @pytest.mark.parametrize("target", re.findall(r"(?:^|`)make (\w+)", README, re.MULTILINE))
 def test_readme_targets_exist(target: str) -> None:
-    makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
+    makefile = "".join((ROOT / name).read_text("utf-8") for name in ("Makefile", ".ci/checks.mk"))
     assert re.search(rf"^{target}:", makefile, re.MULTILINE)
 
 
@@ -136,7 +136,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.(CommittedPosition|LogMark|Outages|PendingCall|PolicyTime|Sends)(.__init__)?\n"
-            "pabal._core.(StepPermit|StepPermit.__init__|WatchedList)\n"
+        "pabal._core.(StepPermit|StepPermit.__init__|WatchedList)\n"
         "pabal._core.(FaultFile|KeyComparison|RecordExamples|RecordUnwrapper)\n"
         "pabal._core.(Receipt|Receipt.__init__|ShareConsumer)\n"
         "pabal._core.(RowIterator|RowRecords)\n"

@@ -155,7 +155,7 @@ def test_conda_does_not_join_a_build_with_the_systems_python(tmp_path):
 
 @pytest.mark.parametrize("missing", [[], ["ninja"], ["cmake", "ninja"]], ids=str)
 def test_cmake_and_ninja_come_from_pypi_only_if_the_system_lacks_them(tmp_path, missing):
-    for name in ("Makefile", "cmake/system_packages.sh", "cmake/packages.txt"):
+    for name in ("Makefile", ".ci/checks.mk", "cmake/system_packages.sh", "cmake/packages.txt"):
         write(tmp_path / name, (ROOT / name).read_text())
     for name in {"cmake", "ninja", "python3"} - set(missing):
         write(tmp_path / "bin" / name, "#!/bin/sh\n")
