@@ -12,7 +12,7 @@ PACKAGE = Path(__file__).resolve().parents[1] / "python" / "pabal"
 
 
 def module_name(path: Path) -> str:
-    """Returns a name such as ``cluster.topic``; that of a package is ``cluster``."""
+    """Returns a name such as ``cluster._topic``; that of a package is ``cluster``."""
     return ".".join(path.relative_to(PACKAGE).with_suffix("").parts).removesuffix(".__init__")
 
 
@@ -44,6 +44,20 @@ def imports_of(module: str) -> list[tuple[str, bool]]:
 
 
 @cache
+def lazy_imports_of(module: str) -> list[str]:
+    """The full names that a package's stub offers."""
+    stub = modules()[module].with_suffix(".pyi")
+    package = f"pabal.{module}".removesuffix(".__init__")
+    nodes = ast.parse(stub.read_bytes()).body if stub.exists() else []
+    return [
+        ".".join(filter(None, (package, node.module, alias.name)))
+        for node in nodes
+        if isinstance(node, ast.ImportFrom)
+        for alias in node.names
+    ]
+
+
+@cache
 def modules_used_by(path: Path) -> set[str]:
     """Returns the modules whose names a file imports, or spells out as in ``pabal.Topic``."""
     source = path.read_text(encoding="utf-8")
@@ -66,6 +80,6 @@ def _modules_behind(full_name: str) -> Iterator[str]:
     yield module
     if length < len(parts):
         yield ".".join(parts[: length + 1])  # It may be a module that has been deleted.
-        for imported, _ in imports_of(module):
+        for imported in (*dict(imports_of(module)), *lazy_imports_of(module)):
             if imported.endswith(f".{parts[length]}") and imported != full_name:
                 yield from _modules_behind(imported)

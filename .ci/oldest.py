@@ -30,7 +30,7 @@ LAKES = ["python/connect/sinks/lakes_test.py", "python/connect/sinks/lake_values
 # For each extra that users install: the tests that use its libraries, below tests/.
 TESTS = {
     "avro": [
-        "schemas",
+        "python/registry/schemas",
         "python/tables/rows/avro_plan_test.py",
         "python/tables/formats_test.py",
         "python/connect/converters_test.py",
@@ -38,12 +38,12 @@ TESTS = {
     "delta": LAKES,
     "demo": ["python/explore/explore_test.py"],  # The Makefile also runs `pabal demo`.
     # Not an extra: what every installation has.
-    "dependencies": ["base", "command", "http"],
+    "dependencies": ["python/base", "python/host", "python/cli", "python/http"],
     "duckdb": ["python/connect/sinks/tables_test.py"],
     "files": [*LAKES, "python/connect/sinks/files_test.py", "python/admin/backups/bucket_test.py"],
     "frames": [
         *TABLES,
-        "rows",
+        "python/tables/rows",
         "python/client/arrow_columns_test.py",
         "python/client/arrow_streams_test.py",
         "python/client/record_tables_test.py",
@@ -55,7 +55,7 @@ TESTS = {
     ],
     "http": ["python/connect/sinks/http_test.py"],
     "iceberg": LAKES,
-    "jsonschema": ["schemas", "python/registry/server/json_schema_test.py"],
+    "jsonschema": ["python/registry/schemas", "python/registry/server/json_schema_test.py"],
     "mysql": [
         "python/connect/mysql_binlog_test.py",
         "python/connect/mysql_source_test.py",
@@ -74,7 +74,7 @@ TESTS = {
         "python/explore/topic_picture_test.py",
     ],
     "postgres": ["python/connect/postgres_source_test.py", "python/connect/sinks/tables_test.py"],
-    "protobuf": ["schemas", "python/tables/formats_test.py"],
+    "protobuf": ["python/registry/schemas", "python/tables/formats_test.py"],
     "registry": [
         "python/registry/server/json_schema_test.py",
         "python/registry/server/protobuf_test.py",
@@ -92,7 +92,8 @@ LEFT_OUT = [
     "python/client/arrow_columns_test.py::test_keys_and_values[pandas ",
     # These take Confluent's .proto files from a newer confluent-kafka than the demo needs.
     "python/registry/server/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
-    "python/registry/server/protobuf_test.py::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
+    "python/registry/server/protobuf_test.py"
+    "::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
     "python/registry/server/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
 ]
 

@@ -20,40 +20,29 @@ from imports import PACKAGE, module_name, modules, modules_used_by
 
 BUILD = "build/release"
 ALWAYS = ("repo/layers_test.py", "repo/private_members_test.py", "repo/tidy_test.py")
-BASICS = ("cluster/cluster_test.py", "command/produce_consume_test.py")
-# A folder or module of cpp/ or python/pabal/ selects the folder of tests/ that has its name, and
-# what is listed for it here.
-ALSO_TESTED_IN = {
-    "__init__": ("surface",),
-    "__main__": ("command/commands_test.py",),
+BASICS = ("python/cluster/cluster_test.py", "python/cli/produce_consume_test.py")
+# A folder of cpp/ selects its unit tests, and these. So does a file at the top of the package.
+TESTED_IN = {
+    "__init__": ("repo/surface", "python/base/lazy_test.py"),
+    "__main__": ("python/cli/commands_test.py",),
     "_core": ("repo/typing_test.py",),
-    "_requests": ("admin",),
-    "acls": ("security/admin_calls_test.py",),
-    "aio": ("client/aio_test.py", "queues/aio_test.py"),
-    "application": ("streams",),
-    "bin": ("broker/server_arguments_test.py", "sim"),
-    "bindings": ("client", "admin"),
-    "broker": ("conformance",),
-    "columns": ("streams",),
-    "consumer": ("client",),
-    "data_files": ("files",),
-    "descriptions": ("admin",),
-    "display": ("client/record_tables_test.py", "explore"),
-    "group": ("admin", "broker/groups_test.py", "client/classic_groups_test.py"),
-    "kerberos": ("security/kerberos",),
-    "partitioning": ("explore",),
-    "producer": ("client",),
-    "pytest_plugin": ("fixtures",),
-    "records": ("client/record_tables_test.py",),
-    "registry_client": ("registry",),
-    "reset": ("admin",),
-    "rows": ("connect/formats_test.py", "streams/row_types_test.py"),
-    "schema": ("unit/schema",),
-    "serializers": ("schemas",),
-    "settings": ("client/settings_test.py",),
-    "share": ("queues",),
-    "simulation": ("sim",),
-    "transaction": ("client/transactions_test.py",),
+    "_for_core": ("repo/bindings_test.py",),
+    "application": ("python/streams",),
+    "bin": ("system/broker/server_arguments_test.py", "python/testing/simulation_test.py"),
+    "bindings": ("python/client",),
+    "broker": ("system/broker", "system/conformance"),
+    "client": ("python/client",),
+    "columns": ("python/streams",),
+    "group": ("system/broker/groups_test.py", "python/client/classic_groups_test.py"),
+    "kerberos": ("system/security/kerberos",),
+    "links": ("python/admin/links",),
+    "pytest_plugin": ("python/testing",),
+    "schema": ("core/unit/schema",),
+    "security": ("system/security",),
+    "share": ("python/queues",),
+    "sim": ("python/testing/simulation_test.py",),
+    "streams": ("python/streams",),
+    "transaction": ("python/client/transactions_test.py",),
 }
 
 
@@ -64,8 +53,16 @@ class Selection:
     simulations: bool = False
 
 
-def own_tests(name: str) -> tuple[str, ...]:
-    return (name.removeprefix("_"), *ALSO_TESTED_IN.get(name, ()))
+def own_tests(root: Path, module: str) -> tuple[str, ...]:
+    """Returns the innermost folder that mirrors a module's."""
+    folders = [part.removeprefix("_") for part in module.split(".")]
+    if folders[:2] == ["client", "requests"]:
+        folders = ["admin"]  # They are tested through `Admin`.
+    while folders and not root.joinpath("tests", "python", *folders).is_dir():
+        folders.pop()
+    return (
+        ("/".join(["python", *folders]),) if folders else TESTED_IN.get(module, ("repo/surface",))
+    )
 
 
 def importers_tests(root: Path, module: str) -> Iterator[str]:
@@ -75,14 +72,14 @@ def importers_tests(root: Path, module: str) -> Iterator[str]:
     """
     for name, path in modules().items():
         if module in modules_used_by(path):
-            yield from own_tests(name.partition(".")[0])
+            yield from own_tests(root, name)
     for path in root.glob("tests/*/**/*.py"):
         if module in modules_used_by(path):
             tests = path.relative_to(root / "tests")
             if path.name.endswith("_test.py"):
                 yield str(tests)
             elif tests.parts[0] != "support":
-                yield tests.parts[0]
+                yield str(tests.parent)
 
 
 def unit_programs(root: Path) -> dict[str, str]:
@@ -108,19 +105,20 @@ def select(root: Path, changed: list[str]) -> Selection:
             case ("cpp", folder, _, *_):
                 found.programs.add(folder)
                 found.simulations = True
-                add(*own_tests(folder), *BASICS, "repo/cold_code_test.py")
-            case ("python", "pabal", name, *below):
-                add(*own_tests(Path(name).stem))
+                add(*TESTED_IN.get(folder, ()), *BASICS, "repo/cold_code_test.py")
+            case ("python", "pabal", *below):
+                module = module_name(PACKAGE.joinpath(*below))
+                add(*own_tests(root, module))
                 if path.suffix == ".py":
-                    add(*importers_tests(root, module_name(PACKAGE.joinpath(name, *below))))
-            case ("tests", "unit" | "scenario", folder, _, *_) if path.suffix != ".py":
+                    add(*importers_tests(root, module))
+            case ("tests", "core", "unit" | "scenario", folder, _, *_) if path.suffix != ".py":
                 found.programs.add(folder)
-            case ("tests", "sim", *_):
+            case ("tests", "core", "sim", *_):
                 found.simulations = True
-            case ("tests", folder, _, *_) if folder != "support":
-                add(folder)
+            case ("tests", kind, folder, _, *_) if kind != "support":
+                add(f"{kind}/{folder}")
             case ("docs", "examples", *_) if path.name in ("compose.yaml", "pabal.service"):
-                add("command/container_test.py")
+                add("python/cli/container_test.py")
             case ("notebooks", *_):
                 add("repo/notebooks_test.py", "repo/changed_cells_test.py")
             case ("benchmarks", *_):

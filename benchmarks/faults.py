@@ -27,7 +27,7 @@ from benchmarks.workload import Workload
 from pabal.cluster._cluster import parts_of
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
-PLANTED = Path(__file__).parents[1] / "tests" / "python/cluster/faults" / "planted"
+PLANTED = Path(__file__).parents[1] / "tests" / "python" / "cluster" / "faults" / "planted"
 SERVICES = {
     "copies four records": "[commit_before_delivery-",
     "copies six of two partitions": "delivery_error_only_logged",

@@ -1,9 +1,9 @@
 find_package(GTest REQUIRED)
 # Tests take much longer to compile than to run.
 add_compile_options(-O0)
-add_subdirectory(unit)
-add_subdirectory(fuzz)
-add_subdirectory(conformance)
+add_subdirectory(core/unit)
+add_subdirectory(core/fuzz)
+add_subdirectory(system/conformance)
 if(PABAL_SIMULATOR)
-    add_subdirectory(sim)
+    add_subdirectory(core/sim)
 endif()

@@ -23,7 +23,7 @@ class Docstrings(griffe.Extension):
     def on_class_members(self, *, cls: griffe.Class, **_: Any) -> None:
         for name, member in list(cls.members.items()):
             is_made = isinstance(member, griffe.Attribute) and "class-attribute" in member.labels
-            if is_made and member.value and not member.annotation and "._" not in member.path:
+            if is_made and member.value and not member.annotation and not name.startswith("_"):
                 method = getattr(pkgutil.resolve_name(cls.path), name, None)
                 if inspect.isfunction(method):
                     cls.set_member(name, _function(name, method))
@@ -36,11 +36,12 @@ class Docstrings(griffe.Extension):
             for one in (pkg["_core"][name], *pkg["_core"][name].attributes.values()):
                 if not one.docstring and (text := pkgutil.resolve_name(one.path).__doc__):
                     one.docstring = griffe.Docstring(text, parent=one, parser="numpy")
-        for name, member in list(pkg["serializers"].members.items()):
+        serializers = pkg["_client.serializing.serializers"]
+        for name, member in list(serializers.members.items()):
             if isinstance(member, griffe.Attribute):
                 function = pkgutil.resolve_name(member.path)
                 if inspect.isfunction(function):
-                    pkg["serializers"].set_member(name, _function(name, function))
+                    serializers.set_member(name, _function(name, function))
 
 
 def _markdown(docstring: str) -> str:

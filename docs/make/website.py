@@ -135,7 +135,9 @@ def _api_pages() -> Iterator[tuple[str, str]]:
 
 
 def _entry(name: str, value: object) -> str:
-    """A built-in connector shows its settings, but not its methods."""
+    """A built-in connector shows its settings, but not its methods. No internal path is shown."""
+    if "._" in name:
+        return f"::: {name}\n    options: {{show_root_full_path: false}}"
     return f"::: {name}" + ("\n    options: {members: false}" if connector_base(value) else "")
 
 

@@ -1,4 +1,4 @@
-"""The Python package is what python/README.md says: layers, each built on those before it."""
+"""The Python package is what python/README.md says: subjects, each built on those before it."""
 
 from __future__ import annotations
 
@@ -9,17 +9,18 @@ from graphlib import TopologicalSorter
 from imports import imports_of, modules
 from support.package import BUILT_MODULES, LOOSE_MODULES, PACKAGE, SUBPACKAGES
 
-# The names in the first column of the README's tables, from the lowest to the highest.
-ORDER = re.findall(
-    r"^\| `(\w+)/?` \|", (PACKAGE.parent / "README.md").read_text(encoding="utf-8"), re.MULTILINE
-)
+README = (PACKAGE.parent / "README.md").read_text(encoding="utf-8")
+# The folders in the README's first table, from the lowest to the highest.
+SUBJECTS = re.findall(r"^\| `(\w+)/` \|", README, re.MULTILINE)
+ENTRY_POINTS = {"__init__", "__main__", "pytest_plugin"}
+HANDING_ON = LOOSE_MODULES - ENTRY_POINTS - {"_for_core"}
 # Modules whose methods return each other's classes, so that their annotations form a circle.
 CHAINED = [
     {
-        f"streams.expressions.{name}"
+        f"tables._expressions.{name}"
         for name in ("aggregating", "expr", "namespaces", "window_functions")
     },
-    {"streams.flow", "streams.grouped", "streams.stream", "streams.table"},
+    {f"streams._building.{name}" for name in ("flow", "grouped", "stream", "table")},
 ]
 
 
@@ -53,21 +54,25 @@ def check_no_cycle(pairs: list[tuple[str, str]]) -> None:
     graph.prepare()  # Raises a CycleError that names the modules.
 
 
-def test_the_readme_lists_every_module_and_subpackage_once() -> None:
-    assert sorted(ORDER) == sorted(BUILT_MODULES | LOOSE_MODULES | SUBPACKAGES)
+def test_the_readme_lists_every_subject_and_file_once() -> None:
+    assert sorted(SUBJECTS) == sorted(SUBPACKAGES)
+    cells = re.findall(r"^\| ((?:`\w+`(?:, )?)+) \|", README, re.MULTILINE)
+    assert sorted(re.findall(r"\w+", " ".join(cells))) == sorted(BUILT_MODULES | LOOSE_MODULES)
 
 
-def test_the_top_of_the_package_has_few_modules() -> None:
-    assert len(LOOSE_MODULES) <= 20
-
-
-def test_a_module_imports_only_what_is_listed_before_it() -> None:
+def test_a_subject_imports_only_those_before_it() -> None:
+    rank = dict.fromkeys(BUILT_MODULES, -1) | dict.fromkeys(LOOSE_MODULES, len(SUBJECTS))
+    rank |= {name: place for place, name in enumerate(SUBJECTS)}
     wrong = {
         f"{name} imports {imported}"
         for name, imported in imports()
-        if ORDER.index(top_of(imported)) > ORDER.index(top_of(name))
+        if rank[top_of(imported)] > rank[top_of(name)]
     }
     assert sorted(wrong) == []
+
+
+def test_the_files_that_hand_names_on_define_no_class() -> None:
+    assert [name for name in HANDING_ON if "\nclass " in modules()[name].read_text("utf-8")] == []
 
 
 def test_only_the_requests_name_the_native_admin_client() -> None:
@@ -75,11 +80,11 @@ def test_only_the_requests_name_the_native_admin_client() -> None:
         source = modules()[module].read_text(encoding="utf-8")
         return "pabal._core.Admin" in dict(imports_of(module)) or "_core.Admin" in source
 
-    assert {top_of(name) for name in modules() if names_it(name)} == {"_requests"}
+    assert {name.rpartition(".")[0] for name in modules() if names_it(name)} == {"_client.requests"}
 
 
 def test_sinks_and_sources_do_not_import_each_other() -> None:
-    sides = {("connect", "sinks"), ("connect", "sources")}
+    sides = {("connect", "_sinks"), ("connect", "_sources")}
     wrong = [pair for pair in imports() if {tuple(name.split(".")[:2]) for name in pair} == sides]
     assert wrong == []
 

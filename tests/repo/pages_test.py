@@ -69,9 +69,8 @@ def test_every_public_name_and_member_has_an_entry(pages: dict[str, str], packag
 
 
 def test_the_index_of_the_api_has_attributes_and_returned_objects() -> None:
-    rows = dict(
-        re.findall(r"^\| `(pabal\.[\w.]+)` \|(.*)", read_page("reference/api"), re.MULTILINE)
-    )
+    reference = script("reference")
+    rows = dict(re.findall(r"^\| `([\w.]+)` \|(.*)", read_page("reference/api"), re.MULTILINE))
 
     def with_inherited(row: str) -> str:
         bases = re.findall(r"Members: those of `(.*?)`", row)
@@ -79,15 +78,15 @@ def test_the_index_of_the_api_has_attributes_and_returned_objects() -> None:
 
     missing = [
         f"{name}.{member}"
-        for name, row in rows.items()
-        if inspect.isclass(value := pkgutil.resolve_name(name))
-        if not issubclass(value, BaseException | dict)
+        for title, section in reference.api_sections().items()
+        for name, value in section.items()
+        if inspect.isclass(value) and not issubclass(value, BaseException | dict)
         for member in members_of(value).union(fields_of(value))
-        if f"`{member}`" not in with_inherited(row)
+        if f"`{member}`" not in with_inherited(rows[reference.shown_name(title, name)])
     ]
     assert missing == []
     assert "`delivery_count`" in rows["pabal.Job"]  # Only instances have it.
-    assert any(name.endswith(".AsyncioClients") for name in rows)  # It is imported on first use.
+    assert "AsyncioClients" in rows  # It is imported on first use.
 
 
 def test_the_examples_import_only_modules_of_the_reference() -> None:

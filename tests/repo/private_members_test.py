@@ -1,4 +1,4 @@
-"""No private name crosses the border of a subpackage or of a top-level module.
+"""No private name crosses the border of a subject or of a top-level module.
 
 The check knows no types. A member crosses a border if the part that uses it does not define it, and
 either imports a part that does, or asks for it in a Protocol.
@@ -12,8 +12,13 @@ from collections import defaultdict, namedtuple
 from collections.abc import Iterator
 from pathlib import Path
 
+from imports import modules
+
 PACKAGE = Path(__file__).parents[2] / "python" / "pabal"
-OF_PYTEST = PACKAGE / "fixtures" / "pytest_internals.py"
+OF_PYTEST = PACKAGE / "_testing" / "pytest_internals.py"
+# Names that several subjects share, because users must not see them: the parts of an `Expr`, the
+# cluster of a topic, and PyMySQL's own `_result`.
+SHARED = {"_arguments", "_owner", "_result", "_value", "_with_arguments"}
 PYTHONS_OWN = set(dir(namedtuple("Row", ())))
 
 
@@ -55,7 +60,8 @@ class Part:
                 for one in node.names:
                     origin = f"{node.module}.{one.name}".split(".")[1]
                     origins[one.asname or one.name] = origin
-                    self.uses.append((f"{path}:{node.lineno}", one.name, origin))
+                    if f"{node.module}.{one.name}".removeprefix("pabal.") not in modules():
+                        self.uses.append((f"{path}:{node.lineno}", one.name, origin))
         self.imported_parts.update(origins.values())
         for node in nodes:
             match node:
@@ -64,6 +70,8 @@ class Part:
                     (self.in_protocols if is_protocol else self.members).update(defined_in(body))
                 case ast.Attribute(ast.Name("self" | "cls"), name, ast.Store()):
                     self.members.add(name)
+                case ast.Attribute(ast.Name("self")):  # A subclass may use what it inherits.
+                    pass
                 case ast.Attribute(owner, name) if is_private(name):
                     source = origins.get(owner.id) if isinstance(owner, ast.Name) else None
                     self.uses.append((f"{path}:{node.lineno}", name, source))
@@ -74,7 +82,7 @@ class Part:
         )
         foreign -= self.members
         for place, name, origin in self.uses:
-            if not is_private(name):
+            if not is_private(name) or name in SHARED:
                 continue
             if origin is None:
                 crosses = name in foreign

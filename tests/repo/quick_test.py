@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from imports import modules_used_by
-from quick import ALSO_TESTED_IN, ALWAYS, BASICS, select, unit_programs
+from quick import ALWAYS, BASICS, TESTED_IN, select, unit_programs
 from support.package import BUILT_MODULES, LOOSE_MODULES, ROOT, SUBPACKAGES
 
 CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
@@ -26,7 +26,7 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
         ("python/pabal/tables/_search/reader.py", set(), "tests/python/tables"),
         ("python/pabal/cluster/_topic.py", set(), "tests/python/tables"),
         ("python/pabal/_testing/simulation.py", set(), "tests/python/host/killed_run_test.py"),
-        ("tests/python/registry/server/samples.py", set(), "tests/python/registry/server"),
+        ("tests/python/registry/server/samples.py", set(), "tests/python/registry"),
         ("tests/system/broker/racks_test.py", set(), "tests/system/broker/racks_test.py"),
         ("docs/guides/clients.md", set(), "tests/repo/docs_test.py"),
     ],
@@ -38,11 +38,11 @@ def test_a_change_selects_its_tests(changed, programs, path):
     assert "tests" not in selection.paths
 
 
-@pytest.mark.parametrize("name", sorted(SUBPACKAGES - {"_requests"}))
+@pytest.mark.parametrize("name", sorted(SUBPACKAGES))
 def test_a_subpackage_selects_the_folder_of_its_name(name):
-    folder = f"tests/{name.removeprefix('_')}"
+    folder = f"tests/python/{name.removeprefix('_')}"
     assert folder in select(ROOT, [f"python/pabal/{name}/__init__.py"]).paths
-    assert any((ROOT / folder).glob("*_test.py"))
+    assert any((ROOT / folder).rglob("*_test.py"))
 
 
 @pytest.mark.parametrize("name", sorted(LOOSE_MODULES))
@@ -67,8 +67,8 @@ def test_a_module_selects_no_tests_of_what_does_not_import_it():
 def test_each_form_of_an_import_leads_to_its_module(tmp_path, source):
     (tmp_path / "user.py").write_text(source)
     used = modules_used_by(tmp_path / "user.py")
-    assert "cluster.topic" in used
-    assert "cluster.cluster" not in used
+    assert "cluster._topic" in used
+    assert "cluster._cluster" not in used
 
 
 def test_the_users_of_a_deleted_module_are_found(tmp_path):
@@ -94,6 +94,6 @@ def test_a_deleted_test_is_not_selected():
 
 
 def test_the_table_names_sources_and_tests_that_exist():
-    assert set(ALSO_TESTED_IN) <= BUILT_MODULES | LOOSE_MODULES | SUBPACKAGES | CPP_FOLDERS
-    for name in {*BASICS, *(name for names in ALSO_TESTED_IN.values() for name in names)}:
+    assert set(TESTED_IN) <= BUILT_MODULES | LOOSE_MODULES | SUBPACKAGES | CPP_FOLDERS
+    for name in {*BASICS, *(name for names in TESTED_IN.values() for name in names)}:
         assert (ROOT / "tests" / name).exists(), name

@@ -59,5 +59,5 @@ def test_an_exception_names_tests_that_exist(start):
 
 
 def test_the_short_suite_touches_every_subpackage():
-    folders = {name.removeprefix("_") for name in SUBPACKAGES - {"_requests"}}
-    assert folders <= {start.partition("/")[0] for start in SHORT}
+    folders = {name.removeprefix("_") for name in SUBPACKAGES}
+    assert folders <= {start.split("/")[1] for start in SHORT}

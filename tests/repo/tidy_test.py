@@ -434,7 +434,7 @@ def test_time_outs_of_the_package_count_real_time() -> None:
     wrong = [
         place(path, number)
         for path in sorted(PACKAGE.rglob("*.py"))
-        if path.parent.name not in ("command", "kafka") and path.name != "real_time.py"
+        if path.parent.name not in ("_cli", "kafka") and path.name != "real_time.py"
         for number, line in lines(path)
         if frozen.search(line)
     ]

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "pabal"
-BUILT_MODULES = {"_core", "config", "errors", "record_layouts"}
+BUILT_MODULES = {"_core", "config", "errors"}
 LOOSE_MODULES = {path.stem for path in PACKAGE.glob("*.py")} - BUILT_MODULES
 SUBPACKAGES = {path.parent.name for path in PACKAGE.glob("*/__init__.py")}
 

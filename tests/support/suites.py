@@ -13,50 +13,51 @@ from importlib.metadata import distributions
 from pathlib import Path
 
 SHORT = (
-    # The main uses, as whole folders.
+    # The main uses, as folders without their subfolders.
     "python/admin/",
+    "python/admin/internal_topics/",
     "python/base/",
-    "system/broker/",
     "python/client/",
-    "python/cluster/",
     "python/client/dead_letters/",
+    "python/client/running/",
+    "python/client/waits/",
+    "python/cluster/",
     "python/explore/",
+    "python/host/",
     "python/partitioning/",
     "python/protocol/",
-    "python/testing/",
-    "python/admin/internal_topics/",
-    "python/tables/rows/",
-    "python/client/running/",
     "python/registry/schemas/",
     "python/tables/",
-    "python/client/waits/",
+    "python/tables/rows/",
+    "python/testing/",
+    "system/broker/",
     # A sample of each other feature.
     "python/admin/backups/command_test.py",
     "python/admin/balancing/command_test.py",
+    "python/admin/links/command_test.py",
     "python/cli/container_test.py::test_an_only_broker_",
     "python/cli/produce_consume_test.py",
     "python/cli/suggestions_test.py",
-    "system/conformance/apis_test.py",
-    "system/conformance/transactions_test.py",
+    "python/cluster/faults/application_test.py",
+    "python/cluster/faults/on_coordinators_test.py",
     "python/connect/lines_source_test.py",
     "python/connect/rest_test.py",
+    "python/console/live/clicks_test.py::test_a_learner_sees[",
     "python/console/topics_test.py",
-    "python/cluster/faults/on_coordinators_test.py",
-    "python/cluster/faults/application_test.py",
     "python/health/findings_test.py",
     "python/http/http_server_test.py",
-    "python/admin/links/command_test.py",
-    "python/console/live/clicks_test.py::test_a_learner_sees[",
     "python/queues/queue_jobs_test.py",
     "python/registry/server/routes_test.py",
+    "python/streams/running_test.py",
+    "python/streams/steps_test.py",
+    "python/tables/search/reading_test.py",
     "repo/docs_test.py::test_examples_",
     "repo/docs_test.py::test_readme_",
     "repo/notebooks_test.py::test_a_long_notebook_runs[02-",
     "repo/notebooks_test.py::test_each_cell_runs_twice[01-",
-    "python/tables/search/reading_test.py",
+    "system/conformance/apis_test.py",
+    "system/conformance/transactions_test.py",
     "system/security/secured_cluster_test.py",
-    "python/streams/running_test.py",
-    "python/streams/steps_test.py",
     "system/upgrade/upgrade_test.py",
 )
 # Tests within `SHORT` that need more than the short suite has.
@@ -64,6 +65,7 @@ EXCEPT = (
     # The simulator.
     "python/host/killed_run_test.py::test_a_simulation_",
     "python/host/many_open_files_test.py::test_a_simulation_",
+    "python/testing/simulation_test.py",
     # A compiler.
     "system/broker/wrong_clock_test.py",
     "python/cluster/macos_test.py",
@@ -95,10 +97,13 @@ def missing_libraries() -> list[str]:
 
 
 def is_short(test_id: str, markers: Iterable[str] = (), fixtures: Iterable[str] = ()) -> bool:
-    is_listed = test_id.startswith(SHORT) and not test_id.startswith(EXCEPT)
+    folder = test_id.partition("::")[0].rpartition("/")[0]
+    is_sample = any(test_id.startswith(start) for start in SHORT if not start.endswith("/"))
+    is_listed = (f"{folder}/" in SHORT or is_sample) and not test_id.startswith(EXCEPT)
     return is_listed and LONG_MARKERS.isdisjoint(markers) and LONG_FIXTURES.isdisjoint(fixtures)
 
 
 def may_have_short_tests(path: str) -> bool:
     """Whether the short suite has to look into a file or folder."""
-    return is_short(path) or any(start.startswith((f"{path}/", f"{path}::")) for start in SHORT)
+    is_short_file = path.endswith(".py") and is_short(path)
+    return is_short_file or any(start.startswith((f"{path}/", f"{path}::")) for start in SHORT)

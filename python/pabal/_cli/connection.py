@@ -24,7 +24,8 @@ from pabal.errors import (
 )
 
 if TYPE_CHECKING:
-    from pabal.admin._admin import Admin, ClusterDescription
+    from pabal.admin._admin import Admin
+from pabal._protocol.descriptions import ClusterDescription
 
 __all__ = [
     "active_controller",

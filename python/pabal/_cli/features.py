@@ -9,7 +9,7 @@ from pabal._cli.connection import administrator
 from pabal._cli.parser import CommandParser, did_you_mean, name_value_pairs
 from pabal._cli.releases import METADATA_VERSION, level_of_release, release_of_level
 from pabal._cli.terminal import print_json, print_table
-from pabal.admin._admin import FeatureDescription
+from pabal._protocol.descriptions import FeatureDescription
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]

@@ -1,4 +1,4 @@
-"""The options for `pabal.settings.HttpSettings`. Secrets have none, because ``ps`` would show them."""
+"""The options for `HttpSettings`. Secrets have none, because ``ps`` would show them."""
 
 from __future__ import annotations
 

@@ -12,7 +12,8 @@ from pabal._base.arguments import address_text, host_and_port
 from pabal._cli.connection import administrator
 from pabal._cli.parser import CommandParser, node_id
 from pabal._cli.terminal import coloured, print_json, print_table
-from pabal.admin._admin import Admin, QuorumDescription, QuorumReplica
+from pabal._protocol.descriptions import QuorumDescription, QuorumReplica
+from pabal.admin._admin import Admin
 from pabal.errors import (
     NotLeaderOrFollowerError,
     PabalError,

@@ -226,7 +226,7 @@ class LoopDriver:
 
 
 class TaskWorker:
-    """A task as a `pabal._client.consuming.holders.Worker`. It keeps neither the task nor its exception."""
+    """A task as a `holders.Worker`. It keeps neither the task nor its exception."""
 
     def __init__(self, task: asyncio.Task[Any]) -> None:
         self._task = weakref.ref(task)

@@ -1,4 +1,4 @@
-"""Converts Kafka's messages to and from dicts, by the layouts in `pabal._protocol.record_layouts`."""
+"""Converts Kafka's messages to and from dicts, by the layouts in `record_layouts`."""
 
 from __future__ import annotations
 

@@ -177,7 +177,7 @@ async def test_a_group_continues_after_the_last_yielded_record(cluster: pabal.Cl
 def test_connectors_are_loaded_on_first_use() -> None:
     program = """if True:
         import sys, pabal.aio
-        assert not {"pabal.connect", "pabal.tables._rows", "pabal.streams"} & set(sys.modules)
+        assert not {"pabal.connect", "pabal.tables", "pabal.streams"} & set(sys.modules)
         assert "Worker" in dir(pabal.aio) and not hasattr(pabal.aio, "Walker")
         from pabal.aio import Worker
     """

@@ -145,7 +145,7 @@ def test_the_console_of_a_cluster_does_not_use_up_its_faults(cluster):
     ids=["panel", "page"],
 )
 def test_a_bug_leaves_the_rest_and_is_logged_once(viewer, monkeypatch, caplog, broken, kept):
-    monkeypatch.setattr(f"pabal.console.{broken}", lambda visit: 1 / 0)
+    monkeypatch.setattr(f"pabal._console.{broken}", lambda visit: 1 / 0)
     viewer.expects_bugs = True
     for _ in range(3):
         assert "a bug in pabal" in text_of(viewer.page("#/", until=kept))
@@ -207,14 +207,14 @@ def test_an_address_that_others_can_reach_gets_a_warning(cluster, caplog, monkey
 
 
 def test_the_files_of_the_page_are_small():
-    files = (Path(pabal.console.__file__).parent / "static").rglob("*.*")
+    files = (Path(pabal._console.__file__).parent / "static").rglob("*.*")
     assert len(gzip.compress(b"".join(path.read_bytes() for path in files))) < 50_000
 
 
 def test_a_cluster_imports_neither_the_console_nor_asyncio():
     program = "import pabal, sys; pabal.Cluster().close(); print(*sys.modules)"
     imported = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert {"pabal.cluster", "pabal.console", "asyncio"} & set(imported) == {"pabal.cluster"}
+    assert {"pabal.cluster", "pabal._console", "asyncio"} & set(imported) == {"pabal.cluster"}
 
 
 def test_closing_ends_the_wait_for_a_reading_that_will_not_come(viewer):

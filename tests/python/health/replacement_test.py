@@ -1,4 +1,4 @@
-"""`pabal cluster check --replace` on made-up answers. tests/system/conformance asks a real Kafka."""
+"""`pabal cluster check --replace` on made-up answers. A conformance test asks a real Kafka."""
 
 import re
 from copy import deepcopy

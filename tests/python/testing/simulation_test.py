@@ -99,7 +99,7 @@ def test_a_run_without_the_sabotaged_event_passes() -> None:
 
 def test_scenarios_come_with_the_package() -> None:
     known = simulation.scenarios()
-    assert {path.stem for path in (ROOT / "tests" / "core/sim").glob("*.toml")} == set(known)
+    assert {path.stem for path in (ROOT / "tests" / "core" / "sim").glob("*.toml")} == set(known)
     assert all(known.values())
     assert "leader_change" in {entry.rsplit()[-1] for entry in simulation.sabotages().values()}
 

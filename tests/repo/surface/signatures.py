@@ -10,46 +10,14 @@ import re
 import sys
 from contextlib import suppress
 from functools import cache
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 from pabal._client import settings
 
-# The modules that the documentation names. Their __all__ is public.
-MODULES = (
-    "pabal",
-    "pabal.admin",
-    "pabal.aio",
-    "pabal.balancing",
-    "pabal.cluster",
-    "pabal.cluster.timeline",
-    "pabal.config",
-    "pabal.connect",
-    "pabal.console",
-    "pabal.data_files",
-    "pabal.errors",
-    "pabal.explore",
-    "pabal.cluster._faults",
-    "pabal.http",
-    "pabal.admin._links",
-    "pabal.pytest_plugin",
-    "pabal._queues",
-    "pabal._protocol.records",
-    "pabal.registry",
-    "pabal.registry_client",
-    "pabal.admin._reset",
-    "pabal.schemas",
-    "pabal.search",
-    "pabal.serializers",
-    "pabal.settings",
-    "pabal.simulation",
-    "pabal.streams",
-    "pabal.tables",
-    "pabal._protocol.descriptions",
-    "pabal.streams.settings",
-    "pabal.backups",
-    "pabal.tracing",
-)
+_PUBLIC_NAMES = Path(__file__).with_name("public_names.txt").read_text(encoding="utf-8").split()
+MODULES = sorted({name.rpartition(".")[0] for name in _PUBLIC_NAMES})
 # Classes whose objects come from pabal's own calls: their constructors are internal.
 RETURNED = (
     "pabal.Broker",
@@ -67,7 +35,7 @@ RETURNED = (
     "pabal.cluster.RemoteBroker",
     "pabal.cluster.timeline.Timeline",
     "pabal.explore.Advice",
-    "pabal.cluster._faults.Requests",
+    "pabal.cluster.Requests",
     "pabal.search.Found",
     "pabal.simulation.HistoryEvent",
     "pabal.simulation.Progress",
@@ -88,7 +56,7 @@ RETURNED = (
     "pabal.tables.TopicConfig",
 )
 # Users get their objects, but no public module exports the classes.
-UNEXPORTED = ("pabal.cluster._aio", "pabal._testing.applications")
+UNEXPORTED = ("pabal.admin._links", "pabal.cluster._aio", "pabal._testing.applications")
 
 
 @cache
@@ -135,7 +103,9 @@ def _names_in(module: ModuleType) -> dict[str, Any]:
     names = {}
     is_ours = module.__name__.startswith("pabal.") and str(module.__file__).endswith(".py")
     for node in ast.walk(ast.parse(inspect.getsource(module) if is_ours else "")):
-        if isinstance(node, ast.ImportFrom) and re.match(r"pabal\.(?!settings)", node.module or ""):
+        if isinstance(node, ast.ImportFrom) and re.match(
+            r"pabal\.(?!_client.settings)", node.module or ""
+        ):
             for one in node.names:
                 with suppress(AttributeError):  # Only a stub has it.
                     value = pkgutil.resolve_name(f"{node.module}:{one.name}")

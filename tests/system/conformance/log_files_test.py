@@ -15,7 +15,7 @@ from support.kafka import KafkaReference
 
 pytestmark = [pytest.mark.reference, needs_build]
 
-SAMPLES = BUILD / "tests" / "system/conformance" / "log_samples"
+SAMPLES = BUILD / "tests" / "system" / "conformance" / "log_samples"
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
 TOPICS = "org.apache.kafka.tools.TopicCommand"

@@ -16,7 +16,7 @@ from support.propagation import await_applied_at
 
 pytestmark = [pytest.mark.reference, needs_build]
 
-SAMPLES = BUILD / "tests" / "system/conformance" / "metadata_samples"
+SAMPLES = BUILD / "tests" / "system" / "conformance" / "metadata_samples"
 
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
 SHELL = "org.apache.kafka.shell.MetadataShell"

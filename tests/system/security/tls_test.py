@@ -112,7 +112,7 @@ def test_a_key_store_as_trust_store_trusts_no_issuer(serve: Serve, stores: Path,
     "name", ["pem_key", "pkcs12_certificates", "pkcs12_checksum", "pkcs12_key"]
 )
 def test_a_store_cannot_ask_for_endless_hashing(name: str) -> None:
-    store = Path(__file__).parents[2] / "fuzz" / "corpus" / "key_store" / f"slow_{name}"
+    store = Path(__file__).parents[2] / "core" / "fuzz" / "corpus" / "key_store" / f"slow_{name}"
     with pytest.raises(pabal.errors.InvalidConfigError, match="iteration count"):
         _core.Credentials({"security.protocol": "SSL", "ssl.keystore.location": str(store)})
 

@@ -11,7 +11,8 @@ from pabal._base.arguments import INT64
 from pabal._cli.kafka.tool import administrator, principal, tool_parser
 from pabal._cli.parser import whole
 from pabal._cli.terminal import printable
-from pabal.admin._admin import Admin, DelegationToken
+from pabal._protocol.descriptions import DelegationToken
+from pabal.admin._admin import Admin
 from pabal.errors import PabalError
 
 __all__ = ["main"]

@@ -9,7 +9,7 @@ from typing import Any
 from pabal._cli.kafka import java
 from pabal._cli.kafka.tool import administrator, tool_parser
 from pabal._cli.parser import node_id
-from pabal.admin._admin import LogDir
+from pabal._protocol.descriptions import LogDir
 from pabal.errors import KafkaError, PabalError
 
 __all__ = ["main"]

@@ -13,7 +13,8 @@ from pabal._cli.kafka.tool import add_command_config, admin_settings, cluster_of
 from pabal._cli.parser import node_id
 from pabal._cli.quorum import check_majority_without, leader_of, quorum_of
 from pabal._cli.terminal import printable
-from pabal.admin._admin import Admin, QuorumDescription, QuorumReplica
+from pabal._protocol.descriptions import QuorumDescription, QuorumReplica
+from pabal.admin._admin import Admin
 from pabal.errors import PabalError
 
 __all__ = ["main"]

@@ -8,7 +8,11 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal._protocol.data_files.batches import CorruptFileError, FilePath, example_file  # noqa: F401
+from pabal._protocol.data_files.batches import (
+    CorruptFileError,
+    FilePath,
+    example_file,  # noqa: F401
+)
 from pabal._protocol.record_codec import Cursor, Malformed, decode
 from pabal._protocol.record_layouts import DATA
 

@@ -71,7 +71,7 @@ class Permissions:
             return
         if self._is_listed(module) or self._is_own(module):
             # A module also offers all that it has imported, such as os.system.
-            found = importlib.import_module(module)
+            found: object = importlib.import_module(module)
             for word in attribute.split("."):
                 found = getattr(found, word, None)
             origin = getattr(found, "__module__", None) or ""

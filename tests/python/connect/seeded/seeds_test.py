@@ -1,4 +1,4 @@
-"""A few seeds on each server. ``python -m python.connect.seeded`` runs more, and shortens failures."""
+"""A few seeds on each server. Run as a program, this package tries more and shortens failures."""
 
 from __future__ import annotations
 
