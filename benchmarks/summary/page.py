@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
@@ -12,11 +13,13 @@ from benchmarks.page import markdown
 from benchmarks.plots import Range, ranges
 from benchmarks.report import number, table
 from benchmarks.summary.brokers import DECOMPRESSING, KAFKA, WRITING
+from benchmarks.summary.calls import CALLS
 from benchmarks.summary.cold_reads import ALONE, BYSTANDER
 from benchmarks.summary.programs import RAW
 from benchmarks.summary.turns import PABAL, WARM_SHARE, Run, compiler_share
 
 TEMPLATE = Path(__file__).with_name("template.txt")
+CALLS_SECTION = re.compile(r"(?:## Calls\n.*)?## Where pabal is not ahead\n", re.DOTALL)
 LABELS = {"rate": "throughput", "cost": "processor time"}
 PERCENTILES = {"p50": "p50", "p99": "p99", "p999": "p99.9"}
 MARGIN = 1.1  # Two runs of the same program differ by about this factor.
@@ -38,6 +41,7 @@ class Result:
     is_of_brokers: bool = False
     is_quiet: bool = False
     is_of_objects: bool = False
+    is_of_calls: bool = False
 
     @property
     def peer(self) -> str:
@@ -194,13 +198,55 @@ def _disturbance(results: Sequence[Result]) -> str:
     )
 
 
+def _call_cells(result: Result | None) -> list[str]:
+    if result is None:
+        return ["", "", "not measured"]
+    size = result.runs[PABAL][0].details["size"]
+    ratios = [1 / ratio for ratio in result.ratios("rate")]
+    milliseconds = 1000 * size / result.own("rate")
+    return [f"{size:,.0f}", number(milliseconds), f"**{_short(median(ratios))}** ({_span(ratios)})"]
+
+
+def _calls(results: Sequence[Result]) -> str:
+    by_name = {result.name: result for result in results}
+    return table(
+        ("task", "through", "beside", "small", "ms", "ratio", "large", "ms", "ratio"),
+        (
+            [
+                *(call.name, call.interface, call.peer),
+                *_call_cells(by_name.get(call.row("small"))),
+                *_call_cells(by_name.get(call.row("large"))),
+            ]
+            for call in CALLS
+        ),
+    )
+
+
+def _wrapped(text: str) -> str:
+    """Tables and lists keep their lines; prose is wrapped again."""
+    parts = filter(None, text.strip().split("\n\n"))
+    return markdown([p if p.startswith(("|", "- ")) else " ".join(p.split()) for p in parts])
+
+
+def replace_calls(path: Path, results: Sequence[Result], conditions: str) -> None:
+    """Writes the section of the calls, and keeps the rest of the page."""
+    (template,) = CALLS_SECTION.findall(TEMPLATE.read_text(encoding="utf-8"))
+    section = _wrapped(template.format(calls=_calls(results), conditions=conditions))
+    text, count = CALLS_SECTION.subn(lambda _: section, path.read_text(encoding="utf-8"))
+    if not count:
+        raise SystemExit(f"{path} is not a page that summary has written")
+    path.write_text(text, encoding="utf-8")
+
+
 def write(path: Path, results: Sequence[Result], conditions: str) -> None:
     """Writes the page, and the picture beside it."""
+    calls = [result for result in results if result.is_of_calls]
     brokers = [result for result in results if result.is_of_brokers]
     limit = [result for result in results if result.peer == RAW]
     quiet = [result for result in results if result.is_quiet]
     objects = [result for result in results if result.is_of_objects]
-    others = [result for result in results if result not in (*brokers, *limit, *quiet, *objects)]
+    placed = (*brokers, *limit, *quiet, *objects, *calls)
+    others = [result for result in results if result not in placed]
     ordered = [*brokers, *quiet, *limit, *others]
     text = TEMPLATE.read_text(encoding="utf-8").format(
         headline=_headline(brokers),
@@ -241,15 +287,10 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
                 for result in objects
             ),
         ),
+        calls=_calls(calls),
         shortfalls="\n".join(_shortfalls([*ordered, *objects]))
         or "pabal is ahead in every comparison.",
         runs=len(results[0].runs[PABAL]),
         conditions=conditions,
     )
-    # Tables and lists keep their lines; prose is wrapped again.
-    paragraphs = [
-        part if part.startswith(("|", "- ")) else " ".join(part.split())
-        for part in text.strip().split("\n\n")
-        if part
-    ]
-    path.write_text(markdown(paragraphs), encoding="utf-8")
+    path.write_text(_wrapped(text), encoding="utf-8")

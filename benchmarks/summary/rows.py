@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -20,7 +21,7 @@ from benchmarks.options import Options
 from benchmarks.page import machine
 from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
-from benchmarks.summary import frames, objects, page, programs
+from benchmarks.summary import calls, frames, objects, page, programs
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
@@ -57,6 +58,7 @@ class Row:
     count: int  # Records in a run, unless --records is given.
     seconds: float  # Including start and warm-up. Time that is left goes to the next row.
     is_quiet: bool = False
+    program: str = ""  # A peer that may be missing. The row is then skipped.
 
 
 def _producer(client: Client, count: int, seconds: float, **settings: object) -> Row:
@@ -96,6 +98,11 @@ def _quiet(consumer: str, seconds: float) -> Row:
     return Row("three", partial(quiet, consumer), RECORDS, seconds, is_quiet=True)
 
 
+def _call(call: calls.Call, count: int) -> Row:
+    program = calls.KCAT if call.peer == calls.KCAT else ""
+    return Row("calls", partial(calls.sides, call), count, 10, program=program)
+
+
 # A row ends as soon as it has enough warm runs, which usually takes a part of its time. Small
 # batches come first, because they warm Kafka up for the other rows.
 ROWS = {
@@ -121,6 +128,8 @@ ROWS = {
     "objects: consumer, Protobuf": _reading(objects.consume_messages, objects.MESSAGES),
     "objects: consumer.run, JSON": _reading(objects.run_handler),
     "objects: read of three records, by the clock": Row("objects", objects.small_read, 50, 15),
+    **{call.row("small"): _call(call, call.small) for call in calls.CALLS},
+    **{call.row("large"): _call(call, call.large) for call in calls.CALLS},
     "frame of JSON": _frame(frames.beside_confluent, latest=False),
     "frame of JSON, latest": _frame(frames.beside_confluent, latest=True),
     f"frame of JSON, {BASELINE}": _frame(frames.beside_baseline, latest=False),
@@ -187,6 +196,10 @@ def run(options: Options, folder: Path, path: Path | None, *, resume: bool) -> N
     """Measures the selected rows. With --cell but without --resume, it only prints them."""
     possible = [name for name in ROWS if options.baseline_python or not name.endswith(BASELINE)]
     names, file = options.select(possible), folder / "summary.json"
+    for name in [name for name in names if ROWS[name].program]:
+        if not shutil.which(ROWS[name].program):
+            print(f"{name}: skipped, because {ROWS[name].program} is not installed")
+            names.remove(name)
     saved: dict[str, Any] = {"conditions": conditions(options), "rows": {}}
     if resume and file.exists():
         saved = json.loads(file.read_text(encoding="utf-8"))
@@ -218,9 +231,11 @@ def draw(folder: Path, path: Path | None) -> None:
             is_of_brokers=row.stage in ("one", "three") and not row.is_quiet,
             is_quiet=row.is_quiet,
             is_of_objects=row.stage == "objects",
+            is_of_calls=row.stage == "calls",
         )
         for name, row in ROWS.items()
         if (sides := saved["rows"].get(name))
     ]
-    page.write(path, results, saved["conditions"])
+    has_only_calls = path.exists() and all(result.is_of_calls for result in results)
+    (page.replace_calls if has_only_calls else page.write)(path, results, saved["conditions"])
     print(f"Wrote {path}, {path.stat().st_size:,} bytes\n", flush=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import runpy
 import shutil
 import subprocess
@@ -45,7 +46,8 @@ def page_of(section: str, results: object, folder: Path) -> str:
 
 def test_the_summary_is_measured_and_a_single_row_leaves_it_alone(tmp_path: Path) -> None:
     options = ("summary", "--no-kafka", "--runs", "1", "--records", "500", "--output", tmp_path)
-    run_benchmarks(*options, "--cell", "Python", "--cell", "librdkafka producer", "--resume")
+    cells = ("--cell=Python producer", "--cell=Python consumer", "--cell=librdkafka producer")
+    run_benchmarks(*options, *cells, "--resume")
     page = (tmp_path / "summary.md").read_text(encoding="utf-8")
     assert "| Python consumer | confluent-kafka |" in page
     assert "| librdkafka producer |" in page
@@ -54,6 +56,25 @@ def test_the_summary_is_measured_and_a_single_row_leaves_it_alone(tmp_path: Path
     saved = (tmp_path / "summary.json").read_bytes()
     run_benchmarks(*options, "--cell", "Python producer")
     assert (tmp_path / "summary.json").read_bytes() == saved
+
+
+@pytest.mark.parametrize("interface", ["Python", "asyncio", "shell"])
+def test_the_calls_are_measured_and_replace_only_their_section(tmp_path: Path, interface) -> None:
+    page = Path(shutil.copy(ROOT / "docs/reference/performance.md", tmp_path))
+    before = page.read_text(encoding="utf-8")
+    options = ("--no-kafka", "--runs=1", "--records=7", "--output", tmp_path, "--page", page)
+    run_benchmarks("summary", f"--cell={interface}, small", "--resume", *options)
+
+    start, calls, end = re.split("## Calls|## Where pabal is not ahead", page.read_text("utf-8"))
+    assert before.startswith(start)
+    assert before.endswith(end)
+    rows = [line.split(" | ") for line in calls.splitlines() if f" | {interface} | " in line]
+    assert rows
+    for _, _, peer, size, *_ in rows:
+        assert size == ("" if peer == "kcat" and not shutil.which("kcat") else "7")
+
+    draw_page("--output", tmp_path, "--page", page)
+    assert page.read_text(encoding="utf-8").count("## Calls") == 1
 
 
 @pytest.mark.exhaustive

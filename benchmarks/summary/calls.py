@@ -1,0 +1,256 @@
+"""Each feature through Python, asyncio and the shell, small and large, beside a peer.
+
+A call is timed as a whole, by the clock. To add a row, add a `Call` to `CALLS`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import os
+import resource
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import polars
+from google.protobuf.type_pb2 import Field
+
+from benchmarks.summary import call_peers as peers
+from benchmarks.summary.call_inputs import AVRO, Given
+from benchmarks.summary.objects import AIOKAFKA, CONFLUENT
+from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
+from pabal import explore
+from pabal.schemas import AvroSerializer, ProtobufSerializer
+
+PYTHON, ASYNCIO, SHELL, KCAT = "Python", "asyncio", "shell", "kcat"
+RUN_SECONDS = 0.1  # A run repeats a shorter call for this long, and has the median.
+_WRITE_SCRIPT = """import pabal, sys
+pabal.Cluster.connect(sys.argv[1]).topic(sys.argv[2]).write(sys.argv[3], key="guest")"""
+
+Work = Callable[[Given], Any]  # May be `async`. See `_handled` for its result.
+
+
+@dataclass(frozen=True)
+class Call:
+    """The same work in two ways."""
+
+    name: str
+    interface: str
+    own: Work
+    peer: str
+    other: Work
+    large: int
+    small: int = 1000
+    prepare: Callable[[Given], object] = lambda _: None
+    is_counted: bool = True  # Whether both sides must show as many records as the size.
+
+    def row(self, size: str) -> str:
+        """The name of the row for "small" or "large"."""
+        return f"calls: {self.name}, {self.interface}, {size}"
+
+
+def _avro(given: Given) -> AvroSerializer:
+    return AvroSerializer(AVRO, registry=given.registry)
+
+
+def _protobuf(given: Given) -> ProtobufSerializer:
+    return ProtobufSerializer(Field, registry=given.registry)
+
+
+def _write(rows: Work, **options: Any) -> Work:
+    def write(given: Given) -> None:
+        given.target.write(rows(given), **options)
+
+    return write
+
+
+def _write_avro(given: Given) -> None:
+    given.target.write(given.dicts, value_serializer=_avro(given))
+
+
+def _write_protobuf(given: Given) -> None:
+    given.target.write(given.messages, value_serializer=_protobuf(given))
+
+
+def _send_avro(given: Given) -> None:
+    topic = given.target.name
+    with given.cluster.producer(value_serializer=_avro(given)) as producer:
+        for row in given.dicts:
+            producer.send(topic, row)
+
+
+async def _write_in_asyncio(given: Given) -> None:
+    await given.target.aio.write(given.dicts, key="guest")
+
+
+async def _read_in_asyncio(given: Given) -> list[Any]:
+    return (await given.topic.aio.read()).values
+
+
+def _produce(given: Given) -> None:
+    given.shell("produce", given.target.name, stdin=given.json_lines)
+
+
+def _produce_csv(given: Given) -> None:
+    given.shell("produce", given.target.name, given.csv, "--format", "csv", "--key", "guest")
+
+
+def _write_csv_in_a_script(given: Given) -> None:
+    given.run(sys.executable, "-c", _WRITE_SCRIPT, given.address, given.target.name, given.csv)
+
+
+def _consume(*words: str) -> Work:
+    return lambda given: given.shell("consume", given.topic.name, *words)
+
+
+def _kcat(*words: str) -> Work:
+    return lambda given: peers.kcat_consume(given, *words)
+
+
+def _run(client: str) -> Work:
+    def run(given: Given) -> list[Any]:
+        values: list[Any] = []
+        make = getattr(given.cluster, client)
+        with make(given.topic, group=given.group, value_deserializer="json") as reader:
+            reader.run(lambda record: values.append(record.value), until_empty=True)
+        return values
+
+    return run
+
+
+def _run_in_asyncio(client: str) -> Work:
+    async def run(given: Given) -> list[Any]:
+        values: list[Any] = []
+
+        async def handle(record: Any) -> None:
+            values.append(record.value)
+
+        make = getattr(given.cluster.aio, client)
+        async with make(given.topic, group=given.group, value_deserializer="json") as reader:
+            await reader.run(handle, until_empty=True)
+        return values
+
+    return run
+
+
+def _work_in_the_shell(given: Given) -> Path:
+    words = ("queue", "work", given.topic.name, "--group", given.group, "--until-empty")
+    return given.shell(*words, then=("--", "echo"))
+
+
+def _echo_each_line(given: Given) -> Path:
+    return given.run("xargs", "-n", 1, "echo", stdin=given.json_lines)
+
+
+def _lag(given: Given) -> int:
+    return given.cluster.group(given.late_group).lag
+
+
+_POLARS, _FRAME = "Polars, then `write`", "`to_polars`, then Polars"
+_queue = partial(Call, "queue", prepare=Given.new_queue)
+_uncounted = partial(Call, is_counted=False)
+
+
+def _keys(name: str, own: Work) -> Call:
+    return _uncounted(name, PYTHON, own, "Polars' `group_by`", peers.count_keys, 5_000_000, 10_000)
+
+
+# fmt: off
+CALLS = (
+    Call("write dicts", PYTHON, _write(lambda g: g.dicts, key="guest"),
+         CONFLUENT, peers.write, 200_000),
+    Call("write dicts", ASYNCIO, _write_in_asyncio, AIOKAFKA, peers.write_in_asyncio, 50_000),
+    Call("write lines", SHELL, _produce, KCAT, peers.kcat_produce, 1_000_000),
+    Call("write a few lines", SHELL, _produce, f"a script with {CONFLUENT}", peers.script, 1000, 1),
+    Call("write JSON lines", PYTHON, _write(lambda g: g.json_lines, key="guest"),
+         _POLARS, _write(lambda g: polars.read_ndjson(g.json_lines), key="guest"), 1_000_000),
+    Call("write CSV", PYTHON, _write(lambda g: g.csv, key="guest"),
+         _POLARS, _write(lambda g: polars.read_csv(g.csv), key="guest"), 1_000_000),
+    Call("write CSV", SHELL, _produce_csv,
+         "a script with `write`", _write_csv_in_a_script, 200_000),
+    Call("write Avro", PYTHON, _write_avro, CONFLUENT, peers.write_avro, 30_000),
+    Call("send Avro", PYTHON, _send_avro, CONFLUENT, peers.write_avro, 30_000),
+    Call("write Protobuf", PYTHON, _write_protobuf, CONFLUENT, peers.write_protobuf, 30_000),
+
+    Call("read JSON", PYTHON, lambda g: g.topic.read().values, CONFLUENT, peers.read, 200_000),
+    Call("read JSON", ASYNCIO, _read_in_asyncio, AIOKAFKA, peers.read_in_asyncio, 50_000),
+    Call("read values", SHELL, _consume(), KCAT, _kcat(), 1_000_000),
+    Call("read as JSON", SHELL, _consume("--json"), KCAT, _kcat("-J"), 200_000),
+    Call("read with a template", SHELL, _consume("--format", "{offset} {key} {value}"),
+         KCAT, _kcat("-f", r"%o %k %s\n"), 1_000_000),
+    Call("read Avro", PYTHON, lambda g: g.avro.read().values, CONFLUENT, peers.read_avro, 30_000),
+    Call("read Protobuf", PYTHON, lambda g: g.protobuf.read().values,
+         CONFLUENT, peers.read_protobuf, 30_000),
+    Call("Protobuf into Polars", PYTHON, lambda g: g.protobuf.to_polars(),
+         CONFLUENT, peers.read_protobuf, 30_000),
+    _uncounted("export CSV", PYTHON, lambda g: g.topic.to_csv(f"{g.output}.csv"),
+               _FRAME, lambda g: g.topic.to_polars().write_csv(g.output), 1_000_000),
+    _uncounted("export Parquet", PYTHON, lambda g: g.topic.to_parquet(f"{g.output}.parquet"),
+               _FRAME, lambda g: g.topic.to_polars().write_parquet(g.output), 500_000),
+    _uncounted("search", PYTHON, lambda g: g.topic.search("price < 10", limit=None), CONFLUENT,
+               lambda g: [row for row in peers.read(g) if row["price"] < 10], 200_000),
+    _uncounted("search", SHELL, _consume("--where", "price < 10"), KCAT, _kcat(), 1_000_000),
+
+    Call("service", PYTHON, _run("consumer"), CONFLUENT, peers.poll, 50_000),
+    Call("service", ASYNCIO, _run_in_asyncio("consumer"), AIOKAFKA, peers.read_in_asyncio, 50_000),
+    _queue(PYTHON, _run("queue"), CONFLUENT, peers.work, 100_000),
+    _queue(ASYNCIO, _run_in_asyncio("queue"), CONFLUENT, peers.work, 100_000),
+    _queue(SHELL, _work_in_the_shell, "xargs", _echo_each_line, 300, 10),
+
+    _keys("spread", lambda g: explore.spread(g.keys, 12)),
+    _keys("add partitions", lambda g: explore.add_partitions(g.keys, 12, 16)),
+    _keys("compare partitioners", lambda g: explore.compare(g.keys, 12)),
+
+    Call("lag among topics", PYTHON, _lag, CONFLUENT, peers.lag, 1000, 10),
+    _uncounted("list topics", SHELL, lambda g: g.shell("topic", "list"),
+               KCAT, lambda g: g.run(KCAT, "-L", "-b", g.address), 1000, 10, lambda g: g.crowd),
+)
+# fmt: on
+
+
+def _handled(given: Given, result: Any) -> int:
+    """The records that a side has written, printed, counted or returned."""
+    if result is None:
+        return sum(end for _, end in given.target.offsets())
+    if isinstance(result, Path):
+        return result.read_bytes().count(b"\n")
+    return result if isinstance(result, int) else len(result)
+
+
+def _children_seconds() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def _once(call: Call, work: Work, given: Given) -> Run:
+    given.renew()
+    call.prepare(given)
+    children = _children_seconds()
+    with charged(os.getpid(), given.server.pid) as run:
+        began = time.perf_counter()
+        if inspect.iscoroutine(result := work(given)):
+            result = asyncio.run(result)
+        run.rate = given.count / (time.perf_counter() - began)
+    run.cost = (run.cpu_seconds + _children_seconds() - children) / given.count * 1e6
+    run.details["size"] = given.count
+    assert not call.is_counted or _handled(given, result) == given.count
+    given.clear()
+    return run
+
+
+def sides(call: Call, stage: Stage, count: int) -> Sides:
+    """The processor time includes that of the broker and of commands."""
+    given = Given(stage.row, count)
+
+    def measure(work: Work) -> Run:
+        end, runs = time.monotonic() + RUN_SECONDS, []
+        while not runs or time.monotonic() < end:
+            runs.append(_once(call, work, given))
+        return sorted(runs, key=lambda run: run.rate)[len(runs) // 2]
+
+    return {PABAL: partial(measure, call.own), call.peer: partial(measure, call.other)}
