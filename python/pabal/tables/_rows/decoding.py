@@ -96,7 +96,7 @@ def decode(
 def apply_delete_mark(change: Change) -> bool:
     """Remove the field `DELETED`, and delete the row if it is true. Return whether it was there.
 
-    This is not part of `decode`, because sinks are meant to keep the marked rows.
+    This is not part of `decode`, because archives keep the marked rows.
     """
     if not change.row or (mark := to_text(change.row.get(DELETED))) not in ("true", "false"):
         return False
@@ -106,6 +106,15 @@ def apply_delete_mark(change: Change) -> bool:
         change.operation, change.before, change.row = "delete", change.row, None
         change.unchanged = ()
     return True
+
+
+def is_marked_delete(value: bytes | None, headers: changes.Headers) -> bool:
+    """Return whether a value is certainly a row that Debezium has marked as deleted."""
+    with suppress(ValueError):  # The reader reports a malformed value.
+        if value and DELETED.encode() in value and is_from_connect(from_json(value), headers):
+            change = decode(None, value, headers)
+            return change.operation is None and apply_delete_mark(change) and change.row is None
+    return False
 
 
 def _as_row(document: object) -> Row | None:
