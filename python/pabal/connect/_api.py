@@ -115,7 +115,7 @@ class Context:
     _superseded: Callable[[TopicPartition, Sequence[int]], set[int]] = lambda partition, _: set()
     # Stops a sink's topic if these headers are those of a change of another table than before.
     _require_one_table: Callable[[str, Any], None] = lambda topic, headers: None
-    _is_compacted: Callable[[str], bool] = lambda topic: False
+    _is_compacted: Callable[[str], bool | None] = lambda topic: False  # None without the right.
     # The topics of a sink that are known to come from a source or a program of pabal.
     _own_topics: Set[str] = frozenset()
     _has_other_tasks: bool = False  # Other tasks of a sink write further partitions.
@@ -320,6 +320,10 @@ class Sink(Connector):
     def _has_row_for_key(self) -> bool:
         """Return whether a record replaces the row of its key, which makes their order matter."""
         return False
+
+    def _deletes_rows(self) -> bool:
+        """Return whether a tombstone deletes the row of its key."""
+        return self._has_row_for_key()
 
     def _has_chosen_key(self) -> bool:
         """Return whether the user has said what identifies a row, whatever the records' keys."""

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pabal._base.real_time import monotonic
 from pabal.connect._api import ConfigError
 from pabal.connect._sinks.database import Database, ForeignKey, Name, Table
-from pabal.connect._sinks.edits import Edit
+from pabal.connect._sinks.edits import Edit, changes_any
 from pabal.connect._sinks.offset_table import OffsetTable, Stored
 
 __all__ = ["Cascades"]
@@ -38,13 +38,17 @@ class Cascades:
     def are_suspended(
         self, table: Table, edits: Sequence[Edit], pending: Collection[Stored]
     ) -> bool:
-        """Return whether to write edits without foreign keys. Refuse deletes that may do harm.
+        """Return whether to write edits without foreign keys. Refuse those that may do harm.
 
         ``pending`` has the offsets that are committed together with the edits.
         """
         has_deletes = any(edit.is_delete for edit in edits)
         keys = self._foreign_keys(table, is_fresh=has_deletes)
-        cascading = [key for key in keys if key.cascades and self._is_written(key)]
+        cascading = [
+            key
+            for key in keys
+            if (key.cascades_deletes or key.cascading_columns) and self._is_written(key)
+        ]
         if not cascading:
             return False
         is_copy = self._is_copy([table.name], pending) and any(
@@ -55,12 +59,13 @@ class Cascades:
             if not (obstacle := self._database.obstacle_to_suspension(table)):
                 return True
             remedy = f"{obstacle}, or {remedy}"
-        children = [key.other[-1] for key in cascading if key.is_incoming]
-        if children and has_deletes:
-            raise ConfigError(
-                f"deletes in table {table} cascade to {min(children)}, where they may hit newer "
-                f"rows; {remedy}"
-            )
+        for key in sorted(key for key in cascading if key.is_incoming):
+            is_deleted = has_deletes and key.cascades_deletes
+            if is_deleted or changes_any(self._database, table, edits, key.cascading_columns):
+                raise ConfigError(
+                    f"{'deletes' if is_deleted else 'updates'} in table {table} cascade to "
+                    f"{key.other[-1]}, where they may hit newer rows; {remedy}"
+                )
         return False
 
     @contextmanager

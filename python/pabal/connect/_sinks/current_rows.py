@@ -16,13 +16,12 @@ from pabal.connect._sinks.arrow_rows import by_partition, in_groups, pc, with_sc
 from pabal.connect._sinks.arrow_types import pa
 from pabal.connect._sinks.targets import without_metadata_names
 from pabal.connect._tasks.key_order import altered_keys
-from pabal.tables._rows.changes import POSITION
+from pabal.tables._rows.changes import POSITION, Headers
+from pabal.tables._rows.decoding import DELETED, is_marked_delete
 from pabal.tables._rows.json_values import from_json, to_json
 from pabal.tables._rows.key_spellings import EqualKeys, spelling_of
 from pabal.tables._rows.keys import row_identity
 from pabal.tables._rows.layout import KEY_COLUMNS, ROW_KEY, layout_of
-
-__all__ = ["Merge", "foreign_topics", "plan_merge", "with_row_keys"]
 
 # Yields the rows of a table in Arrow batches: with some columns, or with all.
 Scan = Callable[[Sequence[str] | None], Iterator[Any]]
@@ -57,6 +56,18 @@ def with_row_keys(records: Any, reject: Callable[[RecordOrPlace, str], None]) ->
     return records.set_column(records.schema.get_field_index("key"), "key", column).filter(is_kept)
 
 
+def without_marked_rows(records: Any) -> Any:
+    """Return records with a tombstone in place of each row that Debezium has marked as deleted."""
+    is_suspect = pc.and_(pc.match_substring(records["value"], DELETED), records["key"].is_valid())
+    if not pc.any(is_suspect := is_suspect.fill_null(False).combine_chunks()).as_py():
+        return records
+    suspects = records.select(["value", "headers"]).filter(is_suspect).to_pylist()
+    marks = [is_marked_delete(one["value"], _headers(one)) for one in suspects]
+    is_marked = pc.replace_with_mask(is_suspect, is_suspect, pa.array(marks))
+    values = pc.if_else(is_marked, None, records["value"])
+    return records.set_column(records.schema.get_field_index("value"), "value", values)
+
+
 def foreign_topics(records: Any) -> set[str]:
     """Return the topics whose keys have to be compared by value.
 
@@ -73,10 +84,13 @@ def _has_header(records: Any, *wanted: str) -> bool:
     return bool(pc.any(pc.is_in(names, pa.array(wanted, names.type))).as_py())
 
 
+def _headers(record: dict[str, Any]) -> Headers:
+    return [(header["key"], header["value"]) for header in record["headers"]]
+
+
 def _row_key(record: dict[str, Any]) -> bytes | None:
     key: bytes | None = record["key"]
-    headers = [(header["key"], header["value"]) for header in record["headers"]]
-    if layout_of(headers).row_key is None:
+    if layout_of(headers := _headers(record)).row_key is None:
         return key
     return row_identity(key, record["value"], headers)
 

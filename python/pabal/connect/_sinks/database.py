@@ -76,7 +76,8 @@ class ForeignKey(NamedTuple):
     other: Name  # With its schema.
     is_in_default_schema: bool
     is_incoming: bool  # The other table refers to this one.
-    cascades: bool  # It deletes or changes the rows that refer to a changed row.
+    cascades_deletes: bool  # A delete deletes or changes the rows that refer to its row.
+    cascading_columns: Sequence[str]  # Those of the parent whose updates do the same.
 
 
 class Database(ABC):

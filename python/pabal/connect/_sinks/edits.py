@@ -72,9 +72,27 @@ def clear_missing(table: Table, edits: Sequence[Edit], sent: set[str]) -> None:
     sent.update(*(edit.row for edit in rows))
     sent.intersection_update(table.types)
     for edit in rows:
-        if len(edit.row) < len(sent):
+        if not edit.row.keys() >= sent:
             kept = {name.lower() for name in (*edit.unchanged, *table.required)}
             edit.row = {name: None for name in sent if name.lower() not in kept} | edit.row
+
+
+def changes_any(
+    database: Database, table: Table, edits: Sequence[Edit], columns: Sequence[str]
+) -> bool:
+    """Return whether an edit gives an existing row another value in one of some columns."""
+
+    def has(row: Row, names: Sequence[str]) -> bool:
+        return database.has(table, names, *_values(database, table, names, [row]))
+
+    for edit in edits:
+        others = [name for name in columns if name in edit.row and name not in edit.key]
+        if others and edit.key and has(edit.row, edit.key):
+            nulls = [name for name in others if edit.row[name] is None]
+            table = replace(table, null_key_columns=nulls)
+            if not has(edit.row, [*edit.key, *others]):
+                return True
+    return False
 
 
 def apply(

@@ -154,7 +154,7 @@ class LakeSink(Sink, ABC):
 
     def _write(self, name: str, records: Any) -> None:
         from pabal.connect._sinks.arrow_rows import RowReader, by_partition, next_offset, origins
-        from pabal.connect._sinks.current_rows import with_row_keys
+        from pabal.connect._sinks.current_rows import with_row_keys, without_marked_rows
 
         offsets = {partition: next_offset(run) for partition, run in by_partition(records)}
         if self.mode == "upsert":
@@ -162,7 +162,7 @@ class LakeSink(Sink, ABC):
                 refuse_shared_table(self._template(), self.name_of, topic, self.context.topic_ids)
             for topic, headers in origins(records):
                 self.context._require_one_table(topic, headers)
-            records = with_row_keys(records, self.context.reject)
+            records = with_row_keys(without_marked_rows(records), self.context.reject)
         if not len(records):
             return
         reason = "the table disappears after it was created"

@@ -62,9 +62,14 @@ SELECT column_name FROM information_schema.statistics {_OF_TABLE} AND index_name
 # Only those of one database: a search in all of them opens every table of a MariaDB server.
 _FOREIGN_KEYS = """
 SELECT database(), constraint_schema, table_name, unique_constraint_schema, referenced_table_name,
-       delete_rule, update_rule
+       delete_rule IN ('CASCADE', 'SET NULL'),
+       IF(update_rule IN ('CASCADE', 'SET NULL'), unique_constraint_name, NULL)
 FROM information_schema.referential_constraints
 WHERE constraint_schema = coalesce(%s, database()) AND %s IN (table_name, referenced_table_name)
+"""
+_INDEX = """
+SELECT column_name FROM information_schema.statistics
+WHERE table_schema = %s AND table_name = %s AND index_name = %s
 """
 _BETWEEN_DATABASES = """
 SELECT database(), constraint_schema, table_name, unique_constraint_schema, referenced_table_name
@@ -174,13 +179,13 @@ class _Mysql(Database):
 
     def foreign_keys(self, table: Table) -> list[ForeignKey]:
         own, keys = table.name[-1].lower(), []
-        for default, *names, on_delete, on_update in self._look_up(_FOREIGN_KEYS, table.name):
+        for default, *names, on_delete, index in self._look_up(_FOREIGN_KEYS, table.name):
             child, parent = tuple(names[:2]), tuple(names[2:])
             is_incoming = (parent[0].lower(), parent[1].lower()) == (child[0].lower(), own)
             if is_incoming or child[1].lower() == own:
                 other = child if is_incoming else parent
-                cascades = not {"RESTRICT", "NO ACTION"} >= {on_delete, on_update}
-                keys.append(ForeignKey(other, other[0] == default, is_incoming, cascades))
+                columns = [one for (one,) in self.execute(_INDEX, *parent, index)] if index else []
+                keys.append(ForeignKey(other, other[0] == default, is_incoming, on_delete, columns))
         return keys
 
     def obstacle_to_suspension(self, table: Table) -> str | None:

@@ -56,7 +56,9 @@ ORDER BY contype LIMIT 1
 """
 _FOREIGN_KEYS = """
 SELECT nspname, relname, pg_table_is_visible(other.oid), confrelid = own,
-       confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r')
+       confdeltype NOT IN ('a', 'r'),
+       ARRAY(SELECT attname::text FROM pg_attribute
+             WHERE confupdtype NOT IN ('a', 'r') AND attrelid = confrelid AND attnum = ANY(confkey))
 FROM to_regclass(%s) AS own
 JOIN pg_constraint ON own IN (conrelid, confrelid) AND contype = 'f' AND conparentid = 0
 JOIN pg_class AS other ON other.oid = CASE confrelid WHEN own THEN conrelid ELSE confrelid END

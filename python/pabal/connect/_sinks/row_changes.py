@@ -9,7 +9,7 @@ from itertools import chain, groupby
 from pabal._protocol.records import Record, TopicPartition
 from pabal.connect._tasks.batches import Place
 from pabal.tables._rows.changes import Change
-from pabal.tables._rows.decoding import decode, is_from_source
+from pabal.tables._rows.decoding import DELETED, decode, is_from_source, is_marked_delete
 
 Key = Mapping[str, str]  # The types of its columns; empty if the table has no key.
 
@@ -39,7 +39,11 @@ class Message:
 
 
 def messages_of(
-    records: Sequence[Record], reject: Callable[[Place, str], None], *, lower_case: bool
+    records: Sequence[Record],
+    reject: Callable[[Place, str], None],
+    *,
+    lower_case: bool,
+    follows_marks: bool,
 ) -> Iterator[Message]:
     """Yield a message for each offset. That of a rejected record has no changes."""
     key: Key | None = None
@@ -52,6 +56,9 @@ def messages_of(
             reject(place, str(error))
             yield Message(place, [])
             continue
+        may_be_marked = follows_marks and DELETED in (changes[-1].row or ()) and run[-1].key
+        if may_be_marked and is_marked_delete(run[-1].value, run[-1].headers):
+            changes[-1] = decode(run[-1].key, None, run[-1].headers)
         if lower_case:
             changes = [change.renamed(str.lower) for change in changes]
             for change in changes:

@@ -21,7 +21,7 @@ class WrongKey(ValueError):
 
 
 def name_keys(
-    messages: Sequence[Message], table: Table | None, is_compacted: Callable[[], bool]
+    messages: Sequence[Message], table: Table | None, is_compacted: Callable[[], bool | None]
 ) -> None:
     """Let records find their rows by their keys, where no source or program names these.
 
@@ -31,10 +31,12 @@ def name_keys(
     for message in messages:
         is_named = message.is_of_program or (message.key is not None and message.has_row)
         for change in message.changes:
+            if change.row_key == [] and (table is None or table.is_ours) and is_compacted():
+                change.row_key = None  # The topic keeps one row for each key all the same.
             is_plain = not is_named and change.key is not None and change.row_key is None
             if names is None:
                 if change.row is not None:
-                    if is_plain and (change.identifying_columns() or is_compacted()):
+                    if is_plain and (change.identifying_columns() or _is_known(is_compacted())):
                         _name_key(change, _names(change))
                     names, types = tuple(change.identifying_columns()), {**change.types}
             elif not is_plain:
@@ -55,18 +57,27 @@ def name_keys(
 
 
 def _name_key_for_users_table(
-    change: Change, table: Table, is_compacted: Callable[[], bool]
+    change: Change, table: Table, is_compacted: Callable[[], bool | None]
 ) -> None:
     """The keys of other topics than compacted ones may only have chosen their partitions."""
     if (own := change.identifying_columns()) and (not table.key or table.has_key(own)):
         return
-    if is_compacted() and not table.key:
+    if not table.key and _is_known(is_compacted()):
         raise WrongKey(
             f"it is compacted, but table {table} has no primary key; add one, or set key, or keep "
             "all rows with key_from='none'"
         )
     if is_compacted() or (change.row is None and table.key[1:] and not change.key_fields()):
         _name_key(change, _names(change) or tuple(table.key))
+
+
+def _is_known(is_compacted: bool | None) -> bool:
+    if is_compacted is None:
+        raise WrongKey(
+            "cannot tell whether it is compacted, and so has one row for each key; allow "
+            "describe_configs on it, or set key, or key_from='none' to keep all rows"
+        )
+    return is_compacted
 
 
 def _names(change: Change) -> tuple[str, ...]:

@@ -161,11 +161,17 @@ class SqlSink(Sink, ABC):
             for record in records:
                 if (record.key or b"").startswith(b"{"):
                     self.context._require_one_table(record.topic, record.headers)
-        messages = messages_of(records, self.context.reject, lower_case=self.lower_case)
+        follows_marks = self._finds_key and self.deletes and self._writer.is_new
+        messages = messages_of(
+            records, self.context.reject, lower_case=self.lower_case, follows_marks=follows_marks
+        )
         self._writer.write(oldest_partition_first(messages))
 
     def _has_row_for_key(self) -> bool:
         return self.key_from not in ("offset", "none")
+
+    def _deletes_rows(self) -> bool:
+        return self.deletes and self._has_row_for_key()
 
     def _has_chosen_key(self) -> bool:
         return bool(self.key) or self.key_from == "value"

@@ -70,6 +70,7 @@ class Writer:
         self._dead_letters: set[Place] = set()  # Of batches that may be read again.
         self._dropped: dict[TopicPartition, list[int]] = {}  # The offsets in such batches.
         self._order = KeyOrder(task, decoders)
+        self._is_compacted = cache(self._ask_if_compacted)
         opened = task.opened(
             call,
             reject=self._reject,
@@ -78,7 +79,7 @@ class Writer:
             _are_others_behind=self._are_others_behind,
             _superseded=self._superseded,
             _require_one_table=self._order.require_one_table,
-            _is_compacted=cache(self._is_compacted),
+            _is_compacted=self._is_compacted,
             _own_topics=self._order.own_topics,
             _has_other_tasks=len(task.entry.tasks) > 1,
         )
@@ -153,6 +154,7 @@ class Writer:
 
     def drop(self) -> None:
         """Give up the batch, of which the target may have taken a part."""
+        self._is_compacted.cache_clear()  # The remedy may be a right, or another policy.
         for place in self._places():
             if place not in self._dead_letters:
                 self._dropped.setdefault(TopicPartition(*place[:2]), []).append(place[2])
@@ -228,14 +230,11 @@ class Writer:
             for other, end in ends.items()
         )
 
-    def _is_compacted(self, topic: str) -> bool:
+    def _ask_if_compacted(self, topic: str) -> bool | None:
         try:
             config = self._task.storage.clients.admin.describe_configs("topic", topic)
         except TopicAuthorizationFailedError:
-            raise ConfigError(
-                f"cannot tell whether {topic} is compacted, and so has one row for each key; allow "
-                "describe_configs on it, or set key, or key_from='none' to keep all rows"
-            ) from None
+            return None
         return "compact" in str(config["cleanup.policy"].value)
 
     def _superseded(self, at: TopicPartition, offsets: Sequence[int]) -> set[int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from pabal._client.consuming.consumer import Consumer
@@ -15,9 +16,11 @@ from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
 from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.connect._tasks.calls import Caller
 from pabal.connect._tasks.task import Task
+from pabal.errors import TopicAuthorizationFailedError
 
 Offsets = dict[TopicPartition, int]
 _FETCH_BYTES = 4 << 20
+_USUAL_TOMBSTONE_MS = 24 * 3_600_000  # Kafka's default for delete.retention.ms.
 
 
 def _words(committed: OffsetAndMetadata) -> tuple[str, str, str]:
@@ -220,13 +223,15 @@ class Starts:
 
     def _check_tombstones(self, at: TopicPartition, offset: int) -> None:
         """Stop a copy by key if compaction may have removed tombstones that it has not read."""
-        if not self._sink._has_row_for_key():
+        if not self._sink._deletes_rows():
             return
-        config = self._admin.describe_configs("topic", at.topic)
-        if "compact" not in str(config["cleanup.policy"].value):
-            return
-        names = ("min.compaction.lag.ms", "delete.retention.ms")
-        kept_ms = sum(int(config[name].value or 0) for name in names)
+        kept_ms = _USUAL_TOMBSTONE_MS
+        with suppress(TopicAuthorizationFailedError):  # Only compaction leaves gaps.
+            config = self._admin.describe_configs("topic", at.topic)
+            if "compact" not in str(config["cleanup.policy"].value):
+                return
+            names = ("min.compaction.lag.ms", "delete.retention.ms")
+            kept_ms = sum(int(config[name].value or 0) for name in names)
         with self._task.storage.clients.producer() as producer:
             safe_since = core_of(producer).now() - kept_ms
         if self._has_gap_before(at, offset, safe_since):

@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from pabal import Cluster, Security
 from pabal.connect import ConnectorFailed
 from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.streams import col, tumbling
@@ -37,14 +38,14 @@ SPELLINGS = {
 }
 
 
-def copy(worker, target, *topics, **settings):
+def copy(worker, target, *topics, name="copy", **settings):
     """Runs a sink to the end of its topics. The next one goes on from there."""
-    worker.create("copy", {**target.config, "topics": [one.name for one in topics], **settings})
+    worker.create(name, {**target.config, "topics": [one.name for one in topics], **settings})
     try:
         worker.wait_until_caught_up(timeout=120, retries=0)
-        assert not any(task.rejected for task in worker.status("copy").tasks)
+        assert not any(task.rejected for task in worker.status(name).tasks)
     finally:
-        worker.delete("copy")
+        worker.delete(name)
 
 
 def fields(rows):
@@ -203,3 +204,56 @@ def test_a_copy_stops_if_it_may_have_missed_a_tombstone(cluster, worker, target,
     else:
         copy(worker, target, orders)
         assert target.ids() == [2, 3, 4, 5]
+
+
+@only_sqlite
+def test_a_field_that_is_always_null_does_not_hide_a_missing_one(target):
+    rows = [{"id": 1, "phone": "555"}, {"id": 1, "note": None}]
+    target.task().write(*(record(row, {"id": 1}) for row in rows))
+    assert target.rows() == [{"id": 1, "phone": None}]
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "delta"])
+@pytest.mark.parametrize("headers", [{"__debezium.context.connectorName": "postgresql"}, {}])
+def test_a_copy_follows_the_delete_marks_that_latest_follows(cluster, worker, target, headers):
+    orders = cluster.create_topic("orders")
+    with cluster.producer() as producer:
+        for id, mark in [(1, "false"), (2, "false"), (1, "true")]:
+            row = json.dumps({"id": id, "__deleted": mark})
+            producer.send("orders", row, key=json.dumps({"id": id}), headers=headers)
+    copy(worker, target, orders, mode="upsert")
+    assert target.ids() == ([2] if headers else [1, 2])
+    assert len(orders.read(latest=True)) == len(target.ids())
+    if target.kind == "sqlite":
+        copy(worker, target, orders, table="marked", deletes=False, name="marked")
+        assert [row["__deleted"] for row in target.rows("marked")] == ["true", "false"]
+
+
+@only_sqlite
+@pytest.mark.parametrize("compact", [False, True])
+def test_results_are_copied_by_key_if_their_topic_is_compacted(cluster, worker, target, compact):
+    orders = cluster.create_topic("orders", compact=compact)
+    for numbers in ([0, 1], [2]):
+        with cluster.producer() as producer:
+            for n in numbers:
+                producer.send("orders", json.dumps({"n": n}), key="a", headers={"row_key": "[]"})
+        copy(worker, target, orders)
+    assert fields(target.read()) == fields({"n": n} for n in ([2] if compact else [0, 1, 2]))
+
+
+@only_sqlite
+def test_a_sink_needs_the_policy_of_its_topic_only_if_nothing_else_decides(target):
+    with Cluster(security=Security(users=["ann"])) as cluster:
+        cluster.allow("ann", "all", topic="connect-", group="connect-", prefixed=True)
+        cluster.allow("ann", "all", transactional_id="connect-", prefixed=True)
+        cluster.allow("ann", "consume", topic=["orders", "items"], group="connect-copy")
+        orders, items = (cluster.create_topic(name, 1) for name in ("orders", "items"))
+        target.execute("create table orders (id int primary key)")
+        with cluster.worker(user="ann") as worker:
+            for id in (1, 2):  # The second start looks for tombstones that it has missed.
+                orders.write({"id": id}, key="id")
+                copy(worker, target, orders)
+            assert target.ids() == [1, 2]
+            items.write({"id": 1}, key="id")
+            with pytest.raises(ConnectorFailed, match="allow describe_configs"):
+                copy(worker, target, items)

@@ -100,6 +100,19 @@ def test_a_delete_does_not_cascade_to_a_table_that_a_program_feeds(target: SqlTa
     assert len(target.read("totals")) == 1
 
 
+@servers
+def test_only_an_update_that_cascades_stops_its_topic(target: SqlTarget) -> None:
+    orders, _ = create_family(target, "on update cascade")
+    target.execute(
+        "create table notes (id int primary key, foreign key (id) references orders (id))"
+    )
+    orders.write(change({"id": 0, "code": 0}), change({"id": 1, "code": 1}))
+    orders.write(change({"id": 1}, "delete"))
+    with pytest.raises(Blocked, match="updates in table orders cascade to items"):
+        orders.write(change({"id": 0, "code": 5}, "update"))
+    assert target.rows("items") == target.rows() == [{"id": 0, "code": 0}]
+
+
 @pytest.mark.parametrize("kind", ["mysql"])
 def test_a_delete_that_cascades_to_another_database_too_is_refused(target: ServerTarget) -> None:
     create_family(target, "on delete cascade")
