@@ -34,7 +34,7 @@ _MOVED = {
 _NOT_SEARCHED = (
     *("ARCHITECTURE.md", "CONTRIBUTING.md", "INVARIANTS.md", "STYLE.md"),
     *("decisions/", "internals/", "changelog.md"),
-    *("reference/api.md", "api/pabal.settings.md", "api/pabal.streams.settings.md"),
+    *(CONTENTS, "reference/api.md", "api/pabal.settings.md", "api/pabal.streams.settings.md"),
 )
 _LINK = re.compile(r"\[([^\[\]]+)\]\((?!\w+:)([^)#\s]+)(#[^)]*)?\)")
 
@@ -75,13 +75,24 @@ def _search_worker() -> str:
 
 def _nav(texts: Mapping[str, str]) -> list[object]:
     """Return the menu, which follows the headings and links of the index."""
-    nav: list[object] = [{"Home": HOME}, {"Contents": CONTENTS}]
-    for title, text in _sections(texts[CONTENTS], "##"):
-        groups = [{name: _menu(body)} for name, body in _sections(text, "###")]
-        nav.append({title: groups or _menu(text)})
-    for title, folder in (("Python API", "api/"), ("Notebooks", "notebooks/")):
-        nav.insert(-1, {title: [name for name in texts if name.startswith(folder)]})
-    return nav
+
+    def pages_in(folder: str) -> list[str]:
+        return [name for name in texts if name.startswith(folder)]
+
+    # The index does not list the pages that this script makes. They end these sections.
+    made = {
+        "Notebooks": [{"The lessons": pages_in("notebooks/")}],
+        "Reference": [{"Python API": pages_in("api/")}],
+    }
+
+    def entries(text: str, level: str) -> list[object]:
+        sections: list[object] = [
+            {title: [*entries(body, f"{level}#"), *made.get(title, [])]}
+            for title, body in _sections(text, level)
+        ]
+        return sections or [{title: path} for title, path, _ in _LINK.findall(text)]
+
+    return entries(texts[CONTENTS], "##")
 
 
 def _page_of(path: Path) -> str:
@@ -112,10 +123,6 @@ def _with_site_links(markdown: str, path: Path) -> str:
 def _sections(text: str, level: str) -> Iterator[tuple[str, str]]:
     parts = re.split(rf"^{level} (.*)\n", text, flags=re.MULTILINE)
     return zip(parts[1::2], parts[2::2], strict=True)
-
-
-def _menu(text: str) -> list[dict[str, str]]:
-    return [{title: path} for title, path, _ in _LINK.findall(text)]
 
 
 def _api_pages() -> Iterator[tuple[str, str]]:

@@ -165,9 +165,9 @@ def test_the_search_box_shows_and_marks_the_answer(address: str, tab) -> None:  
 def test_the_menu_of_the_guides_fits_on_a_laptops_screen(address: str, tab) -> None:  # noqa: F811
     tab.set_viewport_size({"width": 1366, "height": 850})
     menu = tab.locator(".md-sidebar--primary")
-    for guide in ("install", "admin", "partitioning", "testing", "queues"):
+    for guide in ("install", "admin", "partitioning", "testing"):
         tab.goto(f"{address}/guides/{guide}.html")
-        for group in ("Scripts", "Partitioning and notebooks", "Testing", "Operations"):
+        for group in ("Start", "Scripts", "Notebooks", "Tests"):
             entry = menu.get_by_text(group, exact=True).locator("visible=true")
             expect(entry).to_be_in_viewport()
 
@@ -175,7 +175,7 @@ def test_the_menu_of_the_guides_fits_on_a_laptops_screen(address: str, tab) -> N
 def test_the_pages_for_contributors_are_built_but_not_searched(site: Path) -> None:
     index = json.loads((site / "search.json").read_text(encoding="utf-8"))
     assert {item["path"][0] for item in index["items"]} == {
-        *("Home", "Contents", "How-to guides", "Reference", "Python API", "Notebooks")
+        *("Use pabal", "Build on it", "Run servers", "Reference")
     }
     assert (site / "internals" / "developing.html").exists()
 
