@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 from pabal._host.stores import overriding_endpoint, token_owner
@@ -176,6 +175,6 @@ def _writer_properties(rows: Any) -> Any:
     )
 
 
-def _library() -> ModuleType:
+def _library() -> Any:
     require("pyarrow", "pyarrow")
     return require("deltalake", "deltalake")
