@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal.streams._building.flow import Flow, condition_of, filtered
 from pabal.streams._building.joins import How, Join, Within
@@ -216,7 +215,10 @@ class Stream(Flow[T]):
         returns : type, optional
             The type of the results, for a function without that annotation.
         processes : int
-            Run it in this many worker processes, if it needs more than one core.
+            Run it in this many worker processes, if it needs more than one core. They import the
+            function's module, so start the program under ``if __name__ == "__main__":``. Lambdas,
+            local functions and functions of a notebook need ``cloudpickle``. A worker that dies is
+            replaced, and its rows are tried again. A row that keeps killing workers fails.
 
         Examples
         --------
@@ -253,6 +255,14 @@ class Stream(Flow[T]):
         Its annotation says whether it gets a frame of polars or pandas or a table of pyarrow. How
         the rows are cut into batches depends on timing, so the results must not.
 
+        The function must keep the order of the rows, because the n-th result gets the key, time and
+        headers of the n-th input. Only pandas may sort the rows, if it keeps their index. If the
+        function raises or changes the number of rows, it is called again with each half of the
+        batch, which is slow. To drop rows, compute a column and `filter` by it.
+
+        JSON columns arrive as text. In pandas, integers beside a null are floats with NaN. If that
+        would round one of them, the column has the dtype ``Int64``, or Python's lists and dicts.
+
         Examples
         --------
         >>> import polars
@@ -278,7 +288,8 @@ class Stream(Flow[T]):
     ) -> Stream[U]:
         """Await a coroutine function for each row, ``at_once`` at a time; see `map`.
 
-        The results keep the order of the rows. A row whose call exceeds ``timeout`` fails.
+        The results keep the order of the rows. A row whose call exceeds ``timeout`` fails. The step
+        has its own thread and event loop, so create asyncio clients in the function's first call.
 
         Examples
         --------
