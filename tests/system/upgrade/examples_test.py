@@ -28,6 +28,11 @@ def released(name):
     return git("show", f"{LAST_RELEASE}:{name}")
 
 
+def current(name):
+    path = ROOT / name
+    return path.read_text("utf-8") if path.exists() else ""
+
+
 def code_of(name, text):
     if name.endswith(".ipynb"):
         return [cell.source for cell in notebooks.code_cells(nbformat.reads(text, as_version=4))]
@@ -40,8 +45,7 @@ def changed_documents():
         return
     options = ("--name-only", "--no-renames", "--diff-filter=MD")
     for name in git("diff", *options, LAST_RELEASE, "--", *DOCUMENTS).splitlines():
-        path = ROOT / name
-        today = code_of(name, path.read_text("utf-8")) if path.exists() else []
+        today = code_of(name, text) if (text := current(name)) else []
         if name in BROKEN:
             yield pytest.param(name, marks=pytest.mark.xfail(run=False, reason="see CHANGELOG.md"))
         elif not set(code_of(name, released(name))) <= set(today):
@@ -67,7 +71,7 @@ def test_the_examples_of_the_last_release_run(name, tmp_path):
     elif name == "README.md":  # Each of its examples stands alone.
         for example in blocks(text, "python"):
             run_page(f"```python\n{example}```\n", tmp_path)
-    elif own_test := re.search(r"<!-- tested by (\S+) -->", text):
+    elif own_test := re.search(r"<!-- tested by (\S+) -->", current(name)):  # Tests may move.
         run_with_its_own_test(name, text, own_test[1], tmp_path)
     elif script_of(text):
         run_page(text, tmp_path)
