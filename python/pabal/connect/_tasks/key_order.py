@@ -22,7 +22,7 @@ from typing import Any
 from pabal import _core
 from pabal._protocol.records import Record, TopicPartition
 from pabal.connect._api import Rejected
-from pabal.connect._offsets import sink_group
+from pabal.connect._tasks.backlog import Backlog
 from pabal.connect._tasks.batches import Batch, connect_record
 from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.connect._tasks.task import Task
@@ -43,9 +43,7 @@ __all__ = ["KeyOrder", "altered_keys"]
 _Record = Record | ConnectRecord
 _Keys = Callable[[], Mapping[str, Sequence[bytes]]]
 
-_MOST_SEARCHED = 1000  # Records of a partition, for one that has a key or a value.
 _LAST_OFFSETS = 8  # Some may be the markers of transactions.
-_SAMPLE_BYTES = 16 << 10
 _MIXED = (
     "the keys of {} switch back and forth between spellings, so the changes of a row may be in "
     "several partitions, and their order is not known. Let all writers spell keys alike, write "
@@ -103,32 +101,35 @@ class _Topic:
 class KeyOrder:
     """Splits the batches of one task where keys get another spelling."""
 
-    def __init__(self, task: Task, decoders: Sequence[Transform]) -> None:
+    def __init__(self, task: Task, backlog: Backlog, decoders: Sequence[Transform]) -> None:
         self.has_chosen_key = False  # See `Sink._has_chosen_key`.
         self.own_topics: set[str] = set()  # Those that a source or a program of pabal writes.
         self._task = task
-        self._clients = task.storage.clients
+        self._backlog = backlog
         self._decoders = decoders
         self._topics: dict[str, _Topic | None] = {}  # None for those that need no care.
         self._searched: set[str] = set()  # The topics that were searched for a value.
         self._origins: dict[str, bytes] = {}  # The table that each topic has the changes of.
         self._examples: dict[str, bytes] = {}  # A key of each topic that has shown one spelling.
 
-    def write(self, batch: Batch, write: Callable[[Sequence[int]], None]) -> dict[int, _Record]:
-        """Write a batch in parts, and return the records that have to wait, by their indexes."""
+    def write(
+        self, batch: Batch, early: dict[int, _Record], write: Callable[[Sequence[int]], None]
+    ) -> dict[int, _Record]:
+        """Write a batch in parts, and return the records that have to wait: ``early`` and more."""
         keys = cache(batch.keys)
         found = (self._topic_of(one) or self._mixed_topic(one, keys) for one in batch.examples())
-        if not (topics := {topic.name: topic for topic in found if topic}):
+        topics = {topic.name: topic for topic in found if topic}
+        if not (topics or early):
             write(range(len(batch)))
             return {}
-        rest = dict(enumerate(batch.without_values()))
+        rest = {at: one for at, one in enumerate(batch.without_values()) if at not in early}
         while ready := self._ready(topics, rest):
             write(range(len(batch)) if len(ready) == len(batch) else ready)
             lasts = {(record.topic, record.partition): record for record in map(rest.pop, ready)}
             for last in lasts.values():
                 if last.topic in topics:
                     topics[last.topic].ends[_partition(last)] = (last.offset or 0) + 1
-        return rest
+        return dict(sorted((rest | early).items()))
 
     def _ready(self, topics: Mapping[str, _Topic], rest: Mapping[int, _Record]) -> list[int]:
         """Return the indexes of the records before the next change of a spelling."""
@@ -151,12 +152,10 @@ class KeyOrder:
             topic.forget()
         if not firsts or any(map(topic.admits, firsts.values())):
             return
-        admin = self._clients.admin
-        starts = self._starts(topic.name)
-        committed = admin.list_group_offsets(sink_group(self._task.name))
+        starts = self._backlog.offsets(topic.name)
         unwritten = {
-            at: max(start, committed.get(at, 0), topic.ends.get(at, 0))
-            for at, start in starts.items()
+            at: max(offset, topic.ends.get(at, 0))
+            for at, offset in self._backlog.unwritten(topic.name).items()
             if at not in firsts
         }
         others = self._first_keys(topic, unwritten)
@@ -185,7 +184,7 @@ class KeyOrder:
             else:
                 topic.history.add(parsed_key(key_text(key)), KeySchema.of(key))
         if not self.has_chosen_key and (reason := altered_keys(topic.name, topic.history)):
-            raise Blocked(self._starts(topic.name), reason)
+            raise Blocked(self._backlog.offsets(topic.name), reason)
 
     def _topic_of(self, example: _Record) -> _Topic | None:
         """Return the state of a record's topic; None unless its keys may get another spelling."""
@@ -195,7 +194,7 @@ class KeyOrder:
             return self._topics.get(name)
         if example.value is None and name not in self._searched:  # A tombstone names no writer.
             self._searched.add(name)
-            logs = self._logs(self._starts(name))
+            logs = self._backlog.logs(self._backlog.offsets(name))
             example = next((one for log in logs for one in log if one.value is not None), example)
         if example.value is None:
             return None
@@ -206,7 +205,7 @@ class KeyOrder:
             self.own_topics.add(name)
         elif is_typed or is_from_connect(document, decoded.headers):
             # The sink may have written the older keys before this task started.
-            self._note(topic, self._first_keys(topic, self._starts(name)))
+            self._note(topic, self._first_keys(topic, self._backlog.offsets(name)))
             self._topics[name] = topic
         return self._topics.setdefault(name, None)
 
@@ -218,7 +217,7 @@ class KeyOrder:
             return None
         if name not in self._examples:
             # Other partitions may have older keys, and the sink may have written some before.
-            firsts = self._first_keys(topic, self._starts(name))
+            firsts = self._first_keys(topic, self._backlog.offsets(name))
             keys = [*(first.key or b"" for first in firsts), *keys]
             self._examples[name] = keys[0]
         if not _core.has_other_spelling(keys, self._examples[name]):
@@ -231,13 +230,9 @@ class KeyOrder:
             (record,) = transformed(connect_record(record), self._decoders)
         return record
 
-    def _starts(self, topic: str) -> dict[TopicPartition, int]:
-        offsets = self._clients.admin.list_offsets(topic, "earliest")
-        return {at: offset or 0 for at, offset in offsets.items()}
-
     def _first_keys(self, topic: _Topic, starts: Mapping[TopicPartition, int]) -> list[Record]:
         """Return the first record of each partition, from some offset on, that has a spelling."""
-        found = (next(filter(topic.spelling, log), None) for log in self._logs(starts))
+        found = (next(filter(topic.spelling, log), None) for log in self._backlog.logs(starts))
         return [record for record in found if record is not None]
 
     def _last_keys(
@@ -248,7 +243,9 @@ class KeyOrder:
     ) -> Iterator[Record]:
         """Yield the records with a spelling among the last ones before some offsets."""
         near = {at: max(starts[at], end - _LAST_OFFSETS) for at, end in ends.items()}
-        for log in self._logs({at: start for at, start in near.items() if start < ends[at]}):
+        for log in self._backlog.logs(
+            {at: start for at, start in near.items() if start < ends[at]}
+        ):
             before = takewhile(lambda one: one.offset < ends[_partition(one)], log)
             yield from filter(topic.spelling, before)
 
@@ -260,29 +257,17 @@ class KeyOrder:
             # The sink may have written another table's rows before this task started.
             is_named = topic.endswith(origin.decode(errors="replace"))
             is_skipped = is_named or self._task.definition.options.transforms
-            logs = () if is_skipped else self._logs(self._starts(topic))
+            logs = () if is_skipped else self._backlog.logs(self._backlog.offsets(topic))
             firsts = (_origin(record.headers) for log in logs for record in islice(log, 1))
             self._origins[topic] = min({*firsts} - {b"", origin}, default=origin)
         if self._origins[topic] != origin:
             both = b" and ".join(sorted((self._origins[topic], origin))).decode(errors="replace")
             raise Blocked(
-                self._starts(topic),
+                self._backlog.offsets(topic),
                 f"{topic} has changes of the tables {both}, whose rows would replace each other if "
                 "their keys are equal; write them to separate topics, or name the columns that "
                 "identify a row in a database sink's setting key",
             )
-
-    def _logs(self, starts: Mapping[TopicPartition, int]) -> Iterator[Iterator[Record]]:
-        """Yield the records of one partition after the other."""
-        if not starts:
-            return
-        settings = {"fetch_max_wait_ms": 10, "max_partition_fetch_bytes": _SAMPLE_BYTES}
-        # An open transaction would hide older records, which the new keys have to wait for.
-        with self._clients.consumer(**settings, isolation_level="read_uncommitted") as consumer:
-            for at, end in consumer.end_offsets(*starts).items():
-                if offsets := range(starts[at], end):
-                    log = consumer.read({at: offsets}, timeout=self._clients.timeout)
-                    yield islice(log, _MOST_SEARCHED)
 
 
 def altered_keys(topic: str, history: KeyHistory) -> str:

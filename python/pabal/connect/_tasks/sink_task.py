@@ -14,10 +14,11 @@ from pabal._client.consuming.consumer import Consumer, poller_of, watch_truncati
 from pabal._client.dead_letters.topics import of_receipts
 from pabal._protocol.records import TopicPartition
 from pabal.connect._offsets import sink_group
+from pabal.connect._tasks.backlog import Offsets
 from pabal.connect._tasks.blocked_topics import Blocked, Blocks
 from pabal.connect._tasks.calls import Caller
 from pabal.connect._tasks.sink_writer import Writer
-from pabal.connect._tasks.start_offsets import Offsets, Starts
+from pabal.connect._tasks.start_offsets import Starts
 from pabal.connect._tasks.task import Task
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
 
@@ -168,7 +169,7 @@ class _Feeder:
         """Drop the batch, of which a part may be written, and go on where the target stands."""
         for one in (blocked, *blocked.others):
             self._task.blocks.add(one)
-        self._writer.drop()
+        self._writer.drop(blocked.partitions)
         self._held = {}
         self._aside, self._written, self._next_discovery = self._aside | self._written, {}, 0.0
 
@@ -233,14 +234,17 @@ class _Feeder:
         """
         moved = {at for at, old in self._written.items() if positions[at] != old}
         # The consumer follows a topic's name, and would go on at its old position in a new topic.
+        counts = {}
         for topic in {at.topic for at in moved}:
             with contextlib.suppress(UnknownTopicOrPartitionError):
-                self._check_ids([(topic, self._admin.describe_topic(topic).id)])
+                described = self._admin.describe_topic(topic)
+                self._check_ids([(topic, described.id)])
+                counts[topic] = len(described.partitions)
         self._check_not_ahead(positions)
         losses = list(self._losses(positions))
         topics = ", ".join(sorted({at.topic for at in moved})[:_NAMED_TOPICS])
         with self._task.waiting_for(f"the target to take a batch with records of {topics}"):
-            has_written = self._writer.write()
+            has_written = self._writer.write(counts)
         for loss in losses:  # After a failed write, the next attempt finds them.
             self._task.report_loss(*loss)
         positions |= (held := self._writer.held)
@@ -249,7 +253,7 @@ class _Feeder:
         self._task.blocks.remove(moved | (done - held.keys()))
         for at, offset in held.items():
             self._consumer.seek(at, offset)
-            reason = f"the older records of {at.topic}, whose key may differ"
+            reason = f"the older records of {at.topic} in other partitions"
             self._task.blocks.add(Blocked([at], reason, is_waiting=True))
             self._next_discovery = 0.0
         return has_written

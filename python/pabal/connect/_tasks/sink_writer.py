@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
@@ -15,7 +15,8 @@ from pabal._client.dead_letters.final_error import FinalError
 from pabal._client.producing.producer import Producer
 from pabal._protocol.records import Record, TopicPartition
 from pabal.connect._api import ConfigError, RecordOrPlace, Rejected, Sink, require
-from pabal.connect._offsets import sink_group
+from pabal.connect._tasks.added_partitions import AddedPartitions
+from pabal.connect._tasks.backlog import Backlog
 from pabal.connect._tasks.batches import (
     Batch,
     Place,
@@ -69,14 +70,16 @@ class Writer:
         self._rejected: set[int] = set()  # Indexes into the batch.
         self._dead_letters: set[Place] = set()  # Of batches that may be read again.
         self._dropped: dict[TopicPartition, list[int]] = {}  # The offsets in such batches.
-        self._order = KeyOrder(task, decoders)
+        backlog = Backlog(task)
+        self._order = KeyOrder(task, backlog, decoders)
+        self._added = AddedPartitions(backlog)
         self._is_compacted = cache(self._ask_if_compacted)
         opened = task.opened(
             call,
             reject=self._reject,
             topic_ids=topic_ids,
             _warn=task.warn,
-            _are_others_behind=self._are_others_behind,
+            _are_others_behind=backlog.has_older,
             _superseded=self._superseded,
             _require_one_table=self._order.require_one_table,
             _is_compacted=self._is_compacted,
@@ -126,7 +129,7 @@ class Writer:
         )
         return not (self.record_count and has_room and monotonic() < self._due)
 
-    def write(self) -> bool:
+    def write(self, partition_counts: Mapping[str, int]) -> bool:
         """Write the batch, except what is `held`, and return whether it had records."""
         self.held = {}
         if not self.record_count:
@@ -139,7 +142,7 @@ class Writer:
             self._batch = RecordBatch(self._polled, None)
         if not self.sink._has_row_for_key():
             self._write_some(range(self.record_count))
-        elif held := self._order.write(self._batch, self._write_some):
+        elif held := self._write_in_order(partition_counts):
             for record in reversed(held.values()):
                 self.held[TopicPartition(record.topic, record.partition or 0)] = record.offset or 0
             self._rejected -= held.keys()
@@ -152,8 +155,13 @@ class Writer:
         self._clear()
         return True
 
-    def drop(self) -> None:
+    def _write_in_order(self, counts: Mapping[str, int]) -> dict[int, Record | ConnectRecord]:
+        early = self._added.early(self._batch, counts)
+        return self._order.write(self._batch, early, self._write_some)
+
+    def drop(self, blocked: Iterable[TopicPartition]) -> None:
         """Give up the batch, of which the target may have taken a part."""
+        self._added.forget(at.topic for at in blocked)
         self._is_compacted.cache_clear()  # The remedy may be a right, or another policy.
         for place in self._places():
             if place not in self._dead_letters:
@@ -215,20 +223,6 @@ class Writer:
             else:
                 self._write_some(indexes[: len(indexes) // 2])
                 indexes = indexes[len(indexes) // 2 :]
-
-    def _are_others_behind(self, at: TopicPartition, timestamp: int) -> bool:
-        admin = self._task.storage.clients.admin
-        ends = admin.list_offsets(at.topic)
-        del ends[at]
-        if not ends:
-            return False
-        goals, starts = (admin.list_offsets(list(ends), place) for place in (timestamp, "earliest"))
-        written = admin.list_group_offsets(sink_group(self._task.name))
-        return any(
-            max(written.get(other, 0), starts[other] or 0)
-            < ((end if goals[other] is None else goals[other]) or 0)
-            for other, end in ends.items()
-        )
 
     def _ask_if_compacted(self, topic: str) -> bool | None:
         try:

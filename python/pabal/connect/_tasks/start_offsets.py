@@ -13,12 +13,12 @@ from pabal._protocol.records import OffsetAndMetadata, TopicPartition
 from pabal.admin._admin import client_of
 from pabal.connect._api import Sink
 from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
+from pabal.connect._tasks.backlog import Offsets
 from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.connect._tasks.calls import Caller
 from pabal.connect._tasks.task import Task
 from pabal.errors import TopicAuthorizationFailedError
 
-Offsets = dict[TopicPartition, int]
 _FETCH_BYTES = 4 << 20
 _USUAL_TOMBSTONE_MS = 24 * 3_600_000  # Kafka's default for delete.retention.ms.
 

@@ -257,3 +257,20 @@ def test_a_sink_needs_the_policy_of_its_topic_only_if_nothing_else_decides(targe
             items.write({"id": 1}, key="id")
             with pytest.raises(ConnectorFailed, match="allow describe_configs"):
                 copy(worker, target, items)
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "delta"])
+@pytest.mark.parametrize("counts", [(1, 3), (2, 3, 5), (2, 4)])
+def test_a_copy_that_is_behind_follows_added_partitions(cluster, worker, target, kind, counts):
+    orders, random = cluster.create_topic("orders", counts[0], compact=True), Random(SEED)
+    numbers = iter(range(10**6))
+    orders.write([{"id": 0, "n": next(numbers)}], keys=['{"id": 0}'])
+    copy(worker, target, orders, mode="upsert")
+    for count in counts:
+        if count > counts[0]:
+            orders.add_partitions(total=count)
+        ids = random.choices(range(40), k=100)
+        rows = [random.choice([None, *[{"id": id, "n": next(numbers)}] * 3]) for id in ids]
+        orders.write(rows, keys=[json.dumps({"id": id}) for id in ids])
+    copy(worker, target, orders, mode="upsert", batch_records=40, tasks=1 + (kind == "sqlite"))
+    assert fields(target.read()) == fields(orders.read(latest=True).values)
