@@ -1,6 +1,10 @@
 """Faults between an application and its brokers, and the log of the application's requests.
 
 The calls that set faults are methods of `pabal.Cluster`, such as `pabal.Cluster.fail`.
+
+In the search of the marker ``pabal_faults``, `roles` tells the application's clients from the
+test's, `scenarios` chooses their faults, and `search` orders the rounds.
+`pabal._testing.fault_verdict` runs the rounds, and confirms a failure before it is reported.
 """
 
 from pabal.cluster._faults.application import Application

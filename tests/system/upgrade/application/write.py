@@ -1,7 +1,7 @@
-"""Writes the stored application, with the installed build::
+r"""Writes the stored application, with the installed build::
 
-    PYTHONPATH=tests python -m system.upgrade.application.write
-    tests/system/upgrade/application/format_N.tar.xz
+    PYTHONPATH=tests python -m system.upgrade.application.write \
+        tests/system/upgrade/application/format_N.tar.xz
 
 The archive of a released format is never written again.
 """
