@@ -101,7 +101,7 @@ def test_inline_snippets_run(snippet: str) -> None:
     with pabal.Cluster() as cluster, contextlib.ExitStack() as opened:
         topic = cluster.create_topic("events")
         topic.write(["tea"])
-        names = {"pabal": pabal, "cluster": cluster, "pabal_cluster": cluster, "pabal_topic": topic}
+        names = {"cluster": cluster, "pabal_cluster": cluster, "pabal_topic": topic}
         exec(next(each for each in EXAMPLES if "explore" in each), names)
         # The cluster that a snippet starts ends with the test, even within a chain of calls.
         snippet = snippet.replace("kafka:9092", cluster.bootstrap_servers)
