@@ -31,7 +31,7 @@ from pabal.tables._search.filtering import Sieve
 __all__ = ["add_options"]
 
 _WAIT = 0.1  # Seconds to wait for records before looking at the end of the topics again.
-_MOST = 10_000  # Records of one poll.
+_MOST = 10_000  # Records of one poll, without a group.
 
 
 def add_options(parser: CommandParser) -> None:
@@ -95,7 +95,9 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
     decoders = {name: Decoder(registry, name) for name in options.topics if registry}
     count = 0
     with open_consumer(options) as (consumer, end), progress_line(sys.stdout) as show:
-        last_records = monotonic()
+        poller, last_records = poller_of(consumer), monotonic()
+        # A group expels a member whose reader takes too long for the records of one poll.
+        most = _MOST if poller.group is None else poller.max_poll_records
         while options.count is None or count < options.count:
             wanted = None if options.count is None else options.count - count
             read_before = sieve.read_count
@@ -103,7 +105,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                 runs = sieve.poll(consumer, _WAIT)
                 records = [record for run in runs for record in run.records]
             else:  # A group must not read beyond the last record that is printed.
-                records = consumer.poll(timeout=_WAIT, limit=min(_MOST, wanted or _MOST))
+                records = consumer.poll(timeout=_WAIT, limit=min(most, wanted or most))
                 sieve.read_count += len(records)
                 if options.where is not None:
                     records = list(filter(sieve.matches, records))
@@ -119,7 +121,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     shown = []
                     shown += (_deserialized(record, options, decoders) for record in records)
             finally:  # The records before one that cannot be read are printed.
-                if poller_of(consumer).group is None:  # It commits nothing, so need not count.
+                if poller.group is None:  # It commits nothing, so need not count.
                     print_bytes(b"".join(lines_of(records, shown)))
                 else:
                     print_polled(consumer, records, lines_of(records, shown))
@@ -136,7 +138,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     f"stopped before the end, after {counted(count, 'record')}: no more arrived "
                     f"within {options.timeout:g} s"
                 )
-                raise TimeoutError(poller_of(consumer).core.outages.explain(late))
+                raise TimeoutError(poller.core.outages.explain(late))
 
 
 def _deserialized(record: Record, options: Namespace, decoders: dict[str, Decoder]) -> Shown:

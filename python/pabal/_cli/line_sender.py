@@ -15,7 +15,8 @@ from pabal.errors import KafkaError
 
 __all__ = ["LineSender", "Lines", "runs_of"]
 
-_INDEX = re.compile(r" \(at index \d+; .*\)$")  # Of a record within one call of the core.
+# What an error says about the place and the number of records within one call of the core.
+_OF_CALL = re.compile(r"^\d+ of \d+ records? \w+ not delivered: | \(at index \d+; .*\)$")
 
 
 class Lines(NamedTuple):
@@ -99,9 +100,8 @@ class LineSender:
                 lists = values, keys, places, times, all_headers
                 core_of(producer).send_chunk(topic, *lists, None, list, delivery)
         except (KafkaError, TimeoutError, ValueError) as error:
-            error.args = (_INDEX.sub("", str(error)),)
             self.last_number = numbers[len(delivery)]
-            self._on_failure(self.last_number, error)
+            self._fail(self.last_number, error)
         while self._pending and self._pending[0][1].done():
             self._settle(*self._pending.popleft())
         return len(delivery)
@@ -124,4 +124,8 @@ class LineSender:
             except (KafkaError, TimeoutError, ValueError) as error:
                 reason = error if delivery.done() else reason
             for index, _ in failed:
-                self._on_failure(numbers[index], reason)
+                self._fail(numbers[index], reason)
+
+    def _fail(self, number: int, error: Exception) -> None:
+        error.args = (_OF_CALL.sub("", str(error)),)
+        self._on_failure(number, error)

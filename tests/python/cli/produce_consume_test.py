@@ -383,8 +383,8 @@ def test_progress_is_shown_on_a_terminal(
     file.write_bytes(many)
     # Every update is due at once.
     script = (
-        "import sys, pabal.display, pabal._cli.cli;"
-        "pabal._base.display._PROGRESS_DELAY = pabal.display._PROGRESS_INTERVAL = 0;"
+        "import sys, pabal._cli.cli; from pabal._base import display;"
+        "display._PROGRESS_DELAY = display._PROGRESS_INTERVAL = 0;"
         "sys.exit(pabal._cli.cli.main(sys.argv[1:]))"
     )
 
@@ -465,3 +465,36 @@ def test_a_group_stops_at_a_record_that_cannot_be_printed(
     line = f"consume {name} -g {name}"
     assert "at offset 1" in run(f"{line} --value-deserializer json --json", status=1)
     assert run(line) == "tea\n2\n"
+
+
+def test_a_group_polls_little_because_the_reader_may_be_slow(run, pabal_topic, monkeypatch):
+    """The group expels a member that takes too long to print one poll."""
+    name, sizes, poll = pabal_topic.name, [], pabal.Consumer.poll
+
+    def noted(consumer, **options):
+        sizes.append(len(records := poll(consumer, **options)))
+        return records
+
+    monkeypatch.setattr(pabal.Consumer, "poll", noted)
+    pabal_topic.write(["tea"] * 2000, partition=0)
+    assert run(f"consume {name} -g {name}") == "tea\n" * 2000
+    assert max(sizes) <= 500
+
+
+def test_ctrl_c_before_printing_commits_nothing(run, pabal_topic, monkeypatch):
+    def interrupted(records, *_):
+        if records:
+            raise KeyboardInterrupt
+        return []
+
+    name = pabal_topic.name
+    pabal_topic.write(["tea"] * 3, partition=0)
+    with monkeypatch.context() as patch:
+        patch.setattr("pabal._core.record_lines", interrupted)
+        run(f"consume {name} -g {name}", status=130)
+    assert run(f"consume {name} -g {name}") == "tea\n" * 3
+
+
+def test_the_reason_for_a_line_does_not_count_its_batch(run, pabal_topic):
+    refusal = run(f"produce {pabal_topic.name}", b"x" * 2_000_000 + b"\ntea\n", status=1)
+    assert f"pabal: line 1: {pabal_topic.name}-" in refusal
