@@ -147,7 +147,8 @@ def _counted(keys: Any, *, has_serializer: bool) -> tuple[Any, list[int] | None]
     elif is_instance(keys, "pandas", "Series"):
         kind = keys.dtype
         is_text = getattr(kind, "storage", "") == "pyarrow" and kind.type is str
-        if is_text or kind.kind in numbers + "bmM" or kind.name == "category":
+        is_number = kind.kind in numbers + "bmM" and getattr(kind, "isnative", True)
+        if is_text or is_number or kind.name == "category":
             codes, distinct = keys.factorize(use_na_sentinel=False)
             return distinct, sys.modules["numpy"].bincount(codes).tolist()
     elif _is_vector(keys) and keys.dtype.kind in numbers:

@@ -62,6 +62,7 @@ def test_a_column_is_counted_as_its_cells_are(kind, library, serializer):
         pl.Series(drawn([1, 2, None])).cast(pl.Datetime("ns")),
         pl.Series(drawn(CELLS["texts"])).to_arrow(compat_level=pl.CompatLevel.newest()),
         pa.DictionaryArray.from_arrays(drawn([0, 1, 2, 3, None]), ["a", "b", "a", None]),
+        pd.Series(drawn([1, 2, 300]), dtype=">i4"),
         pd.Series(drawn([1, "1", "a", None]), dtype="category"),
         pd.Series(drawn([1, 2, None]), dtype="category"),
         pd.Series(drawn([1, 2, None]), dtype="Int64"),
