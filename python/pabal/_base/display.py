@@ -38,6 +38,7 @@ __all__ = [
 COLORS = ("#0072B2", "#E69F00", "#009E73", "#CC79A7", "#56B4E9", "#D55E00", "#F0E442")
 WARNING_COLOR = "#D55E00"
 _BAR_PIXELS = 200
+_COLOR_CODE = re.compile(r"\x1b\[\d+m")
 _PROGRESS_DELAY, _PROGRESS_INTERVAL = 0.5, 0.25  # Seconds.
 
 
@@ -163,11 +164,15 @@ def text_table(
 
 def aligned(rows: Sequence[Sequence[str]], side: str = "left") -> str:
     """Rows of printable cells, which may have colors, in columns."""
-    from tabulate import tabulate
+    # Importing tabulate would make a command that prints a table take half as long again.
+    sizes = [[text_width(_COLOR_CODE.sub("", cell)) for cell in row] for row in rows]
+    widths = [max(column) for column in zip(*sizes, strict=True)]
 
-    return tabulate(
-        rows, tablefmt="plain", stralign=side, disable_numparse=True, preserve_whitespace=True
-    )
+    def padded(cell: str, size: int, width: int) -> str:
+        return cell + " " * (width - size) if side == "left" else " " * (width - size) + cell
+
+    lines = (map(padded, row, own, widths) for row, own in zip(rows, sizes, strict=True))
+    return "\n".join("  ".join(cells).rstrip() for cells in lines)
 
 
 def text_width(text: str) -> int:
