@@ -24,8 +24,8 @@ from pabal.errors import (
 )
 
 if TYPE_CHECKING:
+    from pabal._protocol.descriptions import ClusterDescription
     from pabal.admin._admin import Admin
-from pabal._protocol.descriptions import ClusterDescription
 
 __all__ = [
     "active_controller",

@@ -20,7 +20,7 @@ from pabal._cli.terminal import coloured, print_descriptions, print_json, print_
 from pabal._cli.text_serializers import add_registry_option, registry_of
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.properties import property_texts, with_retention
 from pabal.errors import (
     InvalidConfigError,

@@ -17,7 +17,7 @@ from typing import (
 )
 
 from pabal._base.arguments import GroupName, TopicName
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 if TYPE_CHECKING:
     from pabal._client.serializing.serializers import Deserializer, Format, Serializer

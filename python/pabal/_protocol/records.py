@@ -11,7 +11,7 @@ from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._base.display import html_table, readable
 from pabal._base.plurals import counted
 from pabal._core import ArrowBatch, Record, bytes_of
-from pabal._protocol.descriptions import OffsetAndMetadata, TopicPartition
+from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
 
 __all__ = ["ArrowBatch", "OffsetAndMetadata", "Record", "TopicPartition"]
 

@@ -1,4 +1,4 @@
-"""What the three quick starts may import. Each line that is added here makes them slower."""
+"""What the quick starts may import. Each line that is added here makes them slower."""
 
 import subprocess
 import sys
@@ -33,6 +33,18 @@ def test_the_first_cluster_loads_only_the_subjects_that_it_needs():
     subjects = "_base _client _core _host _protocol admin cluster errors"
     tops = {".".join(name.split(".")[:2]) for name in names}
     assert tops == {"lazy_loader", "pabal", *(f"pabal.{name}" for name in subjects.split())}
+
+
+@pytest.mark.parametrize("command", ["produce {}", "consume {}", "topic list"])
+def test_a_usual_command_loads_nothing_that_is_slow(pabal_cluster, pabal_topic, command):
+    pabal_topic.write(["tea"])
+    words = [*command.format(pabal_topic.name).split(), "-b", pabal_cluster.bootstrap_servers]
+    names = imported_by(
+        "import io; from pabal._cli.cli import main; sys.stdin = io.TextIOWrapper(io.BytesIO()); "
+        f"assert main({words}) == 0"
+    )
+    slow = "_protocol.descriptions admin._admin _client.running.records registry._client"
+    assert not names & {"wcwidth", "tqdm", "urllib3", *(f"pabal.{one}" for one in slow.split())}
 
 
 def test_a_wrong_name_of_a_lazy_package_gets_a_hint():

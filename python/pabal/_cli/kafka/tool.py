@@ -28,8 +28,8 @@ from pabal._protocol.properties import list_items
 from pabal.errors import PabalError
 
 if TYPE_CHECKING:
+    from pabal._protocol.descriptions import ClusterDescription
     from pabal.admin._admin import Admin
-from pabal._protocol.descriptions import ClusterDescription
 
 __all__ = [
     "CONSUMER_DEFAULTS",

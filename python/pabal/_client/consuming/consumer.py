@@ -41,7 +41,7 @@ from pabal._client.topic_changes import followers
 from pabal._client.tracing import spans_of
 from pabal._core import ArrowBatch, Record
 from pabal._host import ending
-from pabal._protocol.descriptions import OffsetAndMetadata, TopicPartition
+from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
 from pabal._protocol.positions import Bound, Position, bound, position_in
 
 if TYPE_CHECKING:

@@ -37,7 +37,7 @@ from pabal._client.consuming.poller import LONGEST_END, Partition, Poller
 from pabal._client.consuming.read_positions import ReadPosition, finished, handed_out
 from pabal._client.interruptions import is_from_handler
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
-from pabal._protocol.descriptions import OffsetAndMetadata, TopicPartition
+from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
 from pabal._protocol.positions import Position, bound, timestamp_of
 
 # An argument that names one partition or several.

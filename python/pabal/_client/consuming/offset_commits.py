@@ -22,7 +22,7 @@ from pabal._client.consuming.read_positions import (
 from pabal._client.consuming.work_sends import Marks, WorkSends
 from pabal._client.renewals import Renewals
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
-from pabal._protocol.descriptions import OffsetAndMetadata
+from pabal._protocol.partitions import OffsetAndMetadata
 
 __all__ = ["OffsetCommits", "positions_of"]
 

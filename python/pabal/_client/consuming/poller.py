@@ -33,7 +33,7 @@ from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
 from pabal._core import ArrowBatch, Record
 from pabal._host import ending
 from pabal._host.blocking import WouldBlock, without_blocking
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.positions import Bound
 
 __all__ = ["ARROW_RECORDS", "LONGEST_END", "Batch", "Partition", "Poller"]

@@ -20,7 +20,7 @@ from pabal._client.consuming.offset_lookups import Partition, list_offsets, sett
 from pabal._client.consuming.poller import Poller
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._core import Record
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["RangeReader", "Ranges"]
 

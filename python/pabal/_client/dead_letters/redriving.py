@@ -23,7 +23,7 @@ from pabal._client.dead_letters.headers import PROGRAMS, Header, Letter, Origin,
 from pabal._client.producing.producer import Producer
 from pabal._client.requests import Client
 from pabal._core import DeliveryFuture
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 
 _RECEIPT_CONFIG = {"cleanup.policy": "compact"}

@@ -25,7 +25,7 @@ from pabal._client.producing.producer import Headers
 from pabal._client.running.loop_calls import patience_after
 from pabal._core import RecordMetadata
 from pabal._host import ending
-from pabal._protocol.descriptions import OffsetAndMetadata
+from pabal._protocol.partitions import OffsetAndMetadata
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
     from pabal._client.consuming.consumer import Consumer
     from pabal._client.settings import ProducerSettings
-    from pabal._protocol.descriptions import OffsetAndMetadata
+    from pabal._protocol.partitions import OffsetAndMetadata
 
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]
 

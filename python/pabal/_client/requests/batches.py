@@ -8,7 +8,7 @@ from pabal._client.requests.counting import FETCH
 from pabal._client.requests.routes import BROKER, of_broker
 from pabal._client.requests.sending import send
 from pabal._protocol.data_files.batches import Batch, batches_in
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["fetch"]
 

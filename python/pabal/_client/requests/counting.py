@@ -17,7 +17,7 @@ from pabal._client.requests.results import REFUSALS, Message
 from pabal._client.requests.routes import LEADER, of_partition
 from pabal._client.requests.sending import Api, ask
 from pabal._protocol.data_files.batches import CorruptFileError, batch_in
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "FETCH",

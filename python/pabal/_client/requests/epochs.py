@@ -14,7 +14,7 @@ from pabal._client.requests.client import Client
 from pabal._client.requests.results import Message
 from pabal._client.requests.routes import LEADER, by_topic, of_partition
 from pabal._client.requests.sending import Api, ask
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["LEAP", "Boundary", "current", "ends", "fail_overs"]
 

@@ -14,7 +14,7 @@ from pabal._base.plurals import counted
 from pabal._client.requests import configs, own_topics, topic_notices, topics
 from pabal._client.requests.client import Client
 from pabal._client.requests.sending import attempts
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal._protocol.properties import check_expiry, list_items
 
 __all__ = ["check_keeps", "check_retention", "create", "keeping_less"]

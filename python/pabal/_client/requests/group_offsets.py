@@ -17,7 +17,7 @@ from pabal._client.requests.client import Client
 from pabal._client.requests.results import Message, Results, error_in
 from pabal._client.requests.routes import GROUP_COORDINATOR, by_topic, of_group, singly_before
 from pabal._client.requests.sending import Api, ask
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.errors import KafkaError
 
 __all__ = [

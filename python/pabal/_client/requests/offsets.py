@@ -14,7 +14,7 @@ from pabal._client.requests.results import Message, Results
 from pabal._client.requests.routes import LEADER, ask_leaders, of_partition
 from pabal._client.requests.sending import Api
 from pabal._client.topic_changes import Audience, Truncated
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["Span", "at", "delete_records", "of_topic", "spans"]
 

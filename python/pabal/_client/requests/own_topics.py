@@ -14,7 +14,7 @@ from pabal._base.arguments import flag
 from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._client.requests import configs, offsets, topics
 from pabal._client.requests.client import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError, PolicyViolationError
 
 __all__ = ["guard", "keeper_of"]

@@ -11,7 +11,7 @@ from pabal._client.requests.results import Message
 from pabal._client.requests.routes import of_partition
 from pabal._client.requests.sending import Api, send
 from pabal._protocol.data_files.batches import Batch, batches_in
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 
 __all__ = ["ReplicaReader"]
 

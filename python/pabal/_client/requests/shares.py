@@ -11,7 +11,7 @@ from pabal._client.requests.group_offsets import GroupOffsets
 from pabal._client.requests.results import Message, Results
 from pabal._client.requests.routes import SHARE_COORDINATOR
 from pabal._client.requests.sending import Api, ask, require
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.errors import KafkaError
 
 __all__ = ["Work", "read_states", "require_queues", "work", "write_states"]

@@ -15,7 +15,7 @@ from pabal._client.requests.client import Client
 from pabal._client.requests.results import Message, Results, error_in
 from pabal._client.requests.sending import Api, attempts, send
 from pabal._client.topic_changes import Audience, Deleted, Grown
-from pabal._protocol.descriptions import PartitionState, TopicDescription
+from pabal._protocol.partitions import PartitionState, TopicDescription
 from pabal.errors import KafkaError
 
 __all__ = [

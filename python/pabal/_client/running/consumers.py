@@ -1,4 +1,7 @@
-"""``run`` of the blocking consumer and of the one for asyncio."""
+"""``run`` of the blocking consumer and of the one for asyncio.
+
+Each consumer has a `ConsumerRuns`, so what only a run needs is imported when one begins.
+"""
 
 from __future__ import annotations
 
@@ -12,19 +15,17 @@ from pabal._base.duration import Duration, seconds
 from pabal._client.consuming.feed import Feed
 from pabal._client.consuming.holders import ThreadWorker, Worker
 from pabal._client.consuming.poller import Poller
-from pabal._client.dead_letters import topics
-from pabal._client.dead_letters.writer import LetterWriter
 from pabal._client.running.failures import Retries
 from pabal._client.running.order import Order
-from pabal._client.running.plan import Plan, Spans
 from pabal._client.running.progress import Progress
-from pabal._client.running.records import RecordWork
 from pabal._client.running.runs import NewWork, Runs
 from pabal._client.running.work import Function, check_run, time_limit
 from pabal._client.steps import Steps
 
 if TYPE_CHECKING:
     import asyncio
+
+    from pabal._client.running.plan import Plan, Spans
 
 
 class ConsumerRuns:
@@ -60,6 +61,9 @@ class ConsumerRuns:
         until_empty: bool,
     ) -> Plan:
         """Check the arguments of `pabal.Consumer.run`."""
+        from pabal._client.dead_letters.writer import LetterWriter
+        from pabal._client.running.plan import Plan
+
         check_run(function, concurrency, until_empty)
         if order not in ("key", "partition", None):
             raise ValueError(f'order must be "key", "partition" or None, not {order!r}')
@@ -107,6 +111,8 @@ class ConsumerRuns:
             yield from self._runs.ending(limit)
 
     def _letter_topic(self, dead_letters: bool | str) -> str:
+        from pabal._client.dead_letters import topics
+
         if dead_letters is not True:
             return topic_name(text(dead_letters, "dead_letters"))
         if not self._options["group_id"]:
@@ -114,5 +120,7 @@ class ConsumerRuns:
         return topics.of_group(self._options["group_id"])
 
     def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None, caller: Worker) -> NewWork:
+        from pabal._client.running.records import RecordWork
+
         feed = partial(Feed, self._poller, loop=loop, caller=caller, until_empty=plan.until_empty)
         return partial(RecordWork, feed, plan, self.progress)

@@ -10,7 +10,7 @@ from pabal._base.arguments import LOG_START
 from pabal._base.local_clusters import KnownClients
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["Skip", "changelogs", "skipped"]
 

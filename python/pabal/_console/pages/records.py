@@ -23,7 +23,7 @@ from pabal._console.readings.query import ORDERS, Query
 from pabal._console.readings.searches import PAGE_COUNT, Results, Row, Searches, results
 from pabal._health.finding import named
 from pabal.registry._client import urls_of
-from pabal.tables._search import FilterError
+from pabal.tables._search.terms import FilterError
 
 __all__ = ["ROUTES"]
 

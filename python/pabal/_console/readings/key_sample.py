@@ -13,7 +13,8 @@ from pabal._health.offsets import Offsets, offsets_at
 from pabal._protocol.descriptions import TopicDescription, TopicPartition
 from pabal._protocol.records import Record
 from pabal.errors import PabalError
-from pabal.tables._search import Report, Search
+from pabal.tables._search.report import Report
+from pabal.tables._search.topic_search import Search
 
 __all__ = ["MOST_BYTES", "Sample", "Sighting", "take_sample"]
 

@@ -22,9 +22,10 @@ from pabal._protocol.records import Record
 from pabal.errors import PabalError
 from pabal.registry._client import RegistryError
 from pabal.tables._rows.unwrapping import Unwrapper
-from pabal.tables._search import Report, Search
 from pabal.tables._search.decoding import RecordDecoder, decoder_for
 from pabal.tables._search.merging import size_of
+from pabal.tables._search.report import Report
+from pabal.tables._search.topic_search import Search
 
 __all__ = ["Results", "Row", "Searches", "all_matches", "records_at", "results", "unwrapped"]
 

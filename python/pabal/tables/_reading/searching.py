@@ -14,8 +14,8 @@ from pabal.tables._options import ReadOptions
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.scan import Scan
 from pabal.tables._row import Row
-from pabal.tables._search import Found
 from pabal.tables._search.filtering import RecordTest
+from pabal.tables._search.report import Found
 from pabal.tables._search.topic_search import search
 
 if TYPE_CHECKING:

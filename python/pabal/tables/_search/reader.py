@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Generator, Iterable, Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
@@ -17,14 +17,15 @@ from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic
+from pabal._client import requests
 from pabal._client.consuming.consumer import Consumer, poller_of
 from pabal._client.consuming.offset_lookups import MARKER_SECONDS
 from pabal._client.consuming.ranges import RangeReader
 from pabal._client.interruptions import is_from_handler
+from pabal._client.requests import Client
 from pabal._client.steps import run_steps
 from pabal._protocol.explanations import with_cause
 from pabal._protocol.positions import Bound, offsets_at
-from pabal.admin._admin import Admin
 from pabal.errors import (
     BrokerNotAvailableError,
     KafkaError,
@@ -81,7 +82,7 @@ class Reader(ExitStack):
 
     def connect(self, chosen: Iterable[int] | None, named: Iterable[int]) -> list[int]:
         """Create the clients, and return the chosen partitions. The ``named`` must exist too."""
-        self._admin = self.enter_context(Admin(self._servers, **self._settings))
+        self._admin = self.enter_context(closing(Client.configured(self._servers, self._settings)))
         # A fetch that waits at the end of a log delays the next window on the same broker.
         self._open_consumer(2)
         existing = self.partitions()
@@ -110,7 +111,7 @@ class Reader(ExitStack):
 
     def partitions(self) -> list[int]:
         """Return the topic's partitions, and note their leaders."""
-        described = self._admin.describe_topic(self._topic, timeout=self._timeout)
+        described = requests.topics.describe(self._admin.patient(self._timeout), self._topic)
         self._leaders = {one.index: one.leader for one in described.partitions}
         return sorted(self._leaders)
 
