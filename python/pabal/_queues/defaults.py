@@ -71,8 +71,9 @@ def give(
     is_new: bool,
     is_mixed: bool,
 ) -> dict[str, str]:
-    """Give a group the defaults for what is neither ``chosen`` nor set, and return them.
+    """Give a group the defaults for what is neither ``chosen`` nor set.
 
+    It returns all that is set and not ``chosen``, also by a worker that starts at the same time.
     While some nodes run Kafka, the group gets only Kafka's settings. It raises an error if the
     group would skip, drop or run the wrong jobs, because a default cannot be stored.
     """
@@ -109,8 +110,9 @@ def give(
             clients.admin.alter_configs("group", group, values)
     except errors.GroupAuthorizationFailedError as error:
         check_waived(group, values, error)
-        return {}
-    return values
+        values = {}
+    found = (name for name in entries if name not in chosen and not is_free(name))
+    return {name: entries[name].value or "" for name in found} | values
 
 
 def check_waived(group: str, lacking: Collection[str], error: errors.KafkaError) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 import pabal
 from pabal import errors
+from pabal._queues import defaults
 from python.queues.queue_setup import drain, take
 from support.clients_world import eventually, fresh
 
@@ -176,3 +177,14 @@ def test_an_existing_group_does_not_skip_the_jobs_of_a_further_topic(secured):
     secured.group(group).reset(secured.create_topic(fresh()), to="earliest", share=True)
     with pytest.raises(errors.KafkaError, match=r"would skip .* ALTER_CONFIGS on group"):
         secured.queue("mails", group=group, user="ann", dead_letters=False)
+
+
+def test_another_worker_may_set_the_group_up_during_the_start(own_office, monkeypatch):
+    def after_another(*arguments, **options):
+        monkeypatch.undo()
+        plain_queue(own_office).close()
+        return defaults.give(*arguments, **options)
+
+    own_office.send("tea")
+    monkeypatch.setattr(defaults, "give", after_another)
+    assert take(plain_queue(own_office))[0].value == b"tea"
