@@ -65,6 +65,14 @@ class Row(_Decoded):
             raise KeyError(f"the record in {place} has no field {name!r}{hint}")
         return self.value[name]
 
+    def __reduce__(self) -> tuple[type, tuple[object, ...]]:
+        # A pickle must not hold what the caller has removed from the row.
+        headers = RowHeaders(self.headers)
+        if original := getattr(self, "_original", None) or getattr(self.headers, "_original", None):
+            headers._original = original.within(self)
+        place = self.topic, self.partition, self.offset
+        return type(self), (*place, self.timestamp, self.key, self.value, headers)
+
     def __contains__(self, name: str) -> bool:
         return isinstance(self.value, dict) and name in self.value
 

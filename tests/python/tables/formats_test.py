@@ -145,6 +145,23 @@ def test_a_changed_row_is_written_as_it_is_now(sales: Topic, wide: Topic) -> Non
         wide.write(rows)
 
 
+@pytest.mark.parametrize(
+    "copied", [lambda row: row, replace, copy.deepcopy, lambda row: pickle.loads(pickle.dumps(row))]
+)
+def test_a_pickle_lacks_what_was_removed(topic: Topic, wide: Topic, avro: Avro, copied) -> None:
+    serializer = avro(record("Guest", who="string", card=["null", "string"]))
+    guest, headers = {"who": "ann", "card": "4111-1111"}, {"token": b"hunter2"}
+    topic.write([guest], keys=["ann@example.org"], value_serializer=serializer, headers=headers)
+    row = copied(topic.read()[0])
+    row.key, row.value["card"] = "guest", None
+    row.headers.clear()
+    pickled = pickle.dumps(row)
+    assert [text for text in (b"4111", b"hunter2", b"example.org") if text in pickled] == []
+    wide.write([pickle.loads(pickled)])
+    assert wide.read().values == [{"who": "ann", "card": None}]
+    assert stored(wide)[0][1][:5] == stored(topic)[0][1][:5]  # It keeps its schema.
+
+
 def test_an_equal_value_of_another_type_is_a_change(sales: Topic) -> None:
     rows = pickle.loads(pickle.dumps(sales.tail(1)))
     rows[0].value["cups"] = 2.0

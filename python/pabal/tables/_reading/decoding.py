@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -253,6 +254,21 @@ class Original:
     def is_shown_by(self, row: Row, part: Part) -> bool:
         """Return whether the caller has left the key or the value of the row unchanged."""
         return _is_same(self.decoder.decode(self, part), getattr(row, part))
+
+    def within(self, row: Row) -> Original:
+        """Return the original without the parts and headers that the row has lost."""
+        kept = self
+        for part in PARTS:
+            if not self.is_shown_by(row, part):
+                kept = copy.copy(kept)
+                assert isinstance(kept.decoder, _Pickled)  # A copy is made by `__reduce__`.
+                removed: dict[str, Any] = {part: None}
+                kept.decoder = kept.decoder._replace(**removed)
+                frame = framed(self, part)  # The schema's id stays, to encode the part again.
+                setattr(kept, part, frame and frame[1][: frame[2]])
+        ids = SCHEMA_IDS.values()
+        headers = [one for one in self.headers if one in list(row.headers) or one[0] in ids]
+        return replace(kept, headers=headers)
 
     def __deepcopy__(self, memo: object) -> Original:
         return self
