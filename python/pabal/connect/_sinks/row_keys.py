@@ -28,10 +28,11 @@ def name_keys(
     The first row decides what identifies the rows of a new table. Later, its primary key does.
     """
     names, types = (tuple(table.key), table.types) if table else (None, {})
+    may_be_by_key = table is None or (table.is_ours and table.key)
     for message in messages:
         is_named = message.is_of_program or (message.key is not None and message.has_row)
         for change in message.changes:
-            if change.row_key == [] and (table is None or table.is_ours) and is_compacted():
+            if change.row_key == [] and may_be_by_key and is_compacted():
                 change.row_key = None  # The topic keeps one row for each key all the same.
             is_plain = not is_named and change.key is not None and change.row_key is None
             if names is None:

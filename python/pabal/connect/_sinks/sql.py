@@ -207,8 +207,8 @@ class SqlSink(Sink, ABC):
         keep_nanoseconds(changes, table.types if table else ())
         topic = messages[0].place[0]
         if self._finds_key:
-            # The sink of an earlier release goes on with a table that exists as it did.
-            is_open = table is None or self._writer.is_new
+            # The sink of an earlier release goes on with a user's table as it did.
+            is_open = table is None or table.is_ours or self._writer.is_new
             keyed = messages if self.deletes else [one for one in messages if one.has_row]
             name_keys(keyed, table, lambda: is_open and self.context._is_compacted(topic))
         edits: list[Edit] = []
@@ -301,8 +301,10 @@ class SqlSink(Sink, ABC):
             types = evolution.without_inferred(table, types)
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
-        if change.has_named_key and change.row is not None and not key.keys() <= types.keys():
-            of_key = {name: kind for name, kind in change.key_types().items() if kind}
+        is_named = change.has_named_key or change.row_key
+        if is_named and change.row is not None and not key.keys() <= types.keys():
+            declared = change.key_types() if change.has_named_key else {}
+            of_key = {name: kind for name, kind in declared.items() if kind}
             types = _text_columns(key, table.types if table else {}) | of_key | {**types}
         is_plain = change.operation is None
         if (unchanged := change.unchanged) and self.columns:
@@ -314,7 +316,7 @@ class SqlSink(Sink, ABC):
             return
         if self._finds_key and change.row is None and not change.before:
             raise appended_rows(change)
-        if self.mode == "update" or change.row is None and not change.before:
+        if self.mode == "update" or (change.row is None and not change.before):
             raise ValueError("the record has no key to find its row by: name its columns in key")
         if change.before and (change.row is None or self.mode == "upsert"):
             yield Edit(self._selected(change.before), (), types, is_delete=True)
@@ -357,7 +359,7 @@ class SqlSink(Sink, ABC):
             return tuple(fields)
         if own := set(map(str.lower, fields)):
             theirs = set(map(str.lower, table.key))
-            is_safe = own == theirs or own < theirs and not table.is_ours
+            is_safe = own == theirs or (own < theirs and not table.is_ours)
         else:
             is_new = change.key is None and change.operation in ("insert", "snapshot")
             is_safe = not is_new or self.mode == "update"
@@ -413,7 +415,7 @@ def _shortened(name: str, max_bytes: int) -> str:
 def _text_columns(key: Row, existing: Mapping[str, str]) -> dict[str, str]:
     """Return the columns that have to be text, of a key that declares no types.
 
-    A null shows no type, and after an edit a program's key may have another type than before.
+    A null shows no type, and a key may have another type than the earlier ones.
     Only integers and dates are widened: as texts, other values could miss their deletes.
     """
 

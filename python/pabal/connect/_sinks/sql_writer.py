@@ -68,6 +68,11 @@ class SqlWriter:
         """Return the stored offsets, from which this task goes on."""
         stored = self._table.of_connector(self.context.name)
         self._offsets.update({at: stored.get(at) for at in partitions})
+        if self.replaces_rows and not stored and not self._table.has("sent_columns"):
+            raise ConfigError(
+                "table _pabal_offsets lacks the column sent_columns, so rows would keep the fields "
+                "that their records drop; have its owner add it as text, or set partial_updates"
+            )
         self.is_new = all(one.sent_columns for one in stored.values())
         self.is_new &= self._table.has("sent_columns")
         for at, one in stored.items():

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from pabal import Cluster, Security
-from pabal.connect import ConnectorFailed
+from pabal.connect import ConfigError, ConnectorFailed
 from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.streams import col, tumbling
 from python.connect.sinks.targets import SQL, record
@@ -274,3 +274,25 @@ def test_a_copy_that_is_behind_follows_added_partitions(cluster, worker, target,
         orders.write(rows, keys=[json.dumps({"id": id}) for id in ids])
     copy(worker, target, orders, mode="upsert", batch_records=40, tasks=1 + (kind == "sqlite"))
     assert fields(target.read()) == fields(orders.read(latest=True).values)
+
+
+@pytest.mark.parametrize("kind", SQL)
+def test_a_column_of_integer_keys_becomes_text_for_other_keys(cluster, worker, target):
+    orders = cluster.create_topic("orders", 1, compact=True)
+    for ids in ([1, 7], ["x1", "007"]):
+        orders.write([{"id": id} for id in ids], key="id")
+        copy(worker, target, orders)
+    orders.write([None], keys=[7])
+    copy(worker, target, orders)
+    assert sorted(row["id"] for row in target.read()) == ["007", "1", "x1"]
+
+
+@only_sqlite
+def test_a_new_sink_that_cannot_store_its_columns_is_refused(target):
+    target.task()
+    target.execute("alter table _pabal_offsets rename to theirs")
+    target.execute("alter table theirs drop column sent_columns")
+    target.execute("create view _pabal_offsets as select * from theirs")
+    with pytest.raises(ConfigError, match="lacks the column sent_columns"):
+        target.task()
+    target.task(partial_updates=True)
