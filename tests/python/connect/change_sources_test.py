@@ -214,7 +214,7 @@ def test_a_truncate_that_is_not_repaired_is_reported(shop: Shop) -> None:
     shop.changes()
     shop.run("truncate table orders", "insert into orders values (2, 'milk')")
     assert shop.changes() == [("insert", 2, "milk")]
-    assert "truncate" in shop.reader.status["warning"].lower()
+    assert "truncate" in str(shop.reader.warnings).lower()
 
 
 @with_a_log

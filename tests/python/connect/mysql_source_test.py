@@ -99,7 +99,7 @@ def test_snapshot_and_log_agree_on_every_type(database: Any, reader: Reader) -> 
         assert list(json.loads(full.headers["columns"]).values()) == [each[2] for each in values]
         assert list(full.value.values()) == [each[3] for each in values]
         assert set(empty.value.values()) == {None, 2}
-    assert "c13 of" in reader.status["warning"]  # Its date has a zero.
+    assert "c13 of" in str(reader.warnings)  # Its date has a zero.
 
 
 def test_a_zero_date_fits_debeziums_schema(mariadb: Mariadb, database: Any) -> None:

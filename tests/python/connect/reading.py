@@ -44,6 +44,7 @@ class Reader:
         self.claims: set[str] = set()
         self.status: Any = {}
         self.rejected: list[str] = []
+        self.warnings: list[str] = []
 
     def instance(self) -> Any:
         source: Any = dataclasses.replace(self.source)
@@ -52,6 +53,7 @@ class Reader:
             part=source.partitions()[0],
             claims=self.claims,
             reject=lambda record, reason: self.rejected.append(reason),
+            _warn=self.warnings.append,
         )
         return source
 

@@ -258,7 +258,7 @@ def test_transforms_drop_multiply_route_and_reject(cluster: Cluster, worker: Wor
     assert values_of(cluster, "connect-in-dead-letters") == [b"-1", b"{"]
 
 
-def test_a_pause_outlasts_the_worker(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_pause_outlasts_the_worker(cluster: Cluster) -> None:
     class Holding(Values):
         def status(self):
             return {"held_log_bytes": 61}
@@ -268,7 +268,7 @@ def test_a_pause_outlasts_the_worker(cluster: Cluster, caplog: pytest.LogCapture
         worker.create("in", source)
         worker.wait_until_caught_up()
         worker.pause("in")
-    assert "held_log_bytes=61" in caplog.text
+        assert worker.status("in").tasks[0].details == {"held_log_bytes": 61}
     source.values.append("tea")
     with cluster.worker() as worker:
         worker.create("in", source)

@@ -60,8 +60,11 @@ class Definition:
 
     def check(self) -> list[str]:
         """Return what the connector says that it would do."""
+        warnings: list[str] = []
         with _explained(self.name, self.secrets), Caller() as call:
-            return [self.secrets.scrub(line) for line in call(self.instance().check())]
+            lines = list(call(self.instance(_warn=warnings.append).check()))
+        lines += (f"warning: {warning}" for warning in dict.fromkeys(warnings))
+        return list(map(self.secrets.scrub, lines))
 
     def release(self, **context: Any) -> None:
         """Let a source remove what it keeps in the other system."""
@@ -315,6 +318,6 @@ def _explained(name: str, secrets: Secrets) -> Iterator[None]:
     """Within this, every error is a `ConfigError` that names the connector and shows no secret."""
     try:
         yield
-    except Exception as error:  # noqa: BLE001 - a connector's code may raise anything
+    except Exception as error:
         message = secrets.describe(error).removeprefix("ValueError: ")
         raise ConfigError(f"connector {name}: {message}") from None

@@ -197,7 +197,7 @@ class Copier:
         if self._source._repairs:
             self._store_entry("doubts", each, possible_differences.without_key(reason))
         else:
-            self._source._warn(
+            self._source.context._warn(
                 f"table {table} {reason}, so its copies may differ: run pabal connect snapshot"
             )
         return False
@@ -467,7 +467,9 @@ class Copier:
                 "doubts", each, possible_differences.of_deletes(copy.need.reason, cause)
             )
         elif request and request.keys is None:
-            self._source._warn(f"{cause}, so deletes of {copy.table} may be missing: {remedy}")
+            self._source.context._warn(
+                f"{cause}, so deletes of {copy.table} may be missing: {remedy}"
+            )
 
 
 def _named(tables: Mapping[TableId, Table], name: str) -> TableId:

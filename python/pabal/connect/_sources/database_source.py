@@ -84,7 +84,6 @@ class DatabaseSource(Source[LogOffset]):
         self._problems: dict[str, str] = {}  # Why tables are left out, as of the last search.
         self._announced: Mapping[TableId, Table] = {}
         self._topic_names: dict[Table, str] = {}
-        self._warnings: dict[str, None] = {}  # An ordered set.
 
     @abstractmethod
     def _find_tables(self) -> Mapping[TableId, Table]:
@@ -139,7 +138,7 @@ class DatabaseSource(Source[LogOffset]):
                 )
                 if not self._offset:
                     raise ConfigError(f"table {wanted} does not exist{nearest}")
-                self._warn(f"table {wanted} does not exist{nearest}")
+                self.context._warn(f"table {wanted} does not exist{nearest}")
         if self.table_pattern or not self.tables:
             pattern = re.compile(self.table_pattern or ".*", re.DOTALL)
             selected.update(
@@ -173,11 +172,6 @@ class DatabaseSource(Source[LogOffset]):
         if not self._offset:
             raise ConfigError(reason)
         self._problems[table] = reason
-
-    def _warn(self, warning: str) -> None:
-        if warning not in self._warnings:
-            self._warnings[warning] = None
-            self.context.log.warning("%s", warning)
 
     def _announce(self, tables: Mapping[TableId, Table]) -> None:
         changed = [

@@ -92,7 +92,7 @@ class LogSource(DatabaseSource):
         except LogLost as error:
             if not self.resnapshot:
                 raise
-            self._warn(f"{error.cause}; the tables are copied again")
+            self.context._warn(f"{error.cause}; the tables are copied again")
             yield None  # Commits the changes so far, which the snapshots are compared with.
             yield from self._read(None)
 
@@ -174,10 +174,7 @@ class LogSource(DatabaseSource):
         self._reported = self._offset.copy()
         return Offset(self._reported)
 
-    def _status(self, facts: dict[str, object], *warnings: str) -> dict[str, object]:
+    def _status(self, facts: dict[str, object]) -> dict[str, object]:
         facts["tables"] = len(self._offset.get("tables", ()))
         own = self._copier.facts()
-        facts = own | {"problems": own["problems"] | self._problems} | facts
-        if warning := "; ".join([*warnings, *list(self._warnings)[-5:]]):
-            facts["warning"] = warning
-        return facts
+        return own | {"problems": own["problems"] | self._problems} | facts

@@ -78,7 +78,6 @@ class Writer:
             call,
             reject=self._reject,
             topic_ids=topic_ids,
-            _warn=task.warn,
             _are_others_behind=backlog.has_older,
             _superseded=self._superseded,
             _require_one_table=self._order.require_one_table,

@@ -30,7 +30,6 @@ from pabal.connect._transforms import ConnectRecord
 
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
-_WARNING_SECONDS = 60.0  # How often a lasting warning is logged.
 _STALL_SECONDS = 10.0
 _LONGEST_MESSAGE = 8000
 _SHOWN_WARNINGS = 5
@@ -68,7 +67,7 @@ class Task(ABC):
         self._secrets = Secrets()
         self._wake = threading.Event()
         self._measured = (monotonic(), 0)  # When the rate was taken, and the records by then.
-        self._next_details = self._next_warning = 0.0
+        self._next_details = 0.0
         self._awaited: tuple[str, float] | None = None  # And when that becomes a stall.
         self._warnings: dict[str, None] = {}  # An ordered set.
         self._has_dead_letter_topic = False
@@ -127,7 +126,7 @@ class Task(ABC):
                 self.enter(self.entry.target)
             with Caller() as call:
                 self.attempt(call)
-        except BaseException as error:  # noqa: BLE001 - also a connector's CancelledError
+        except BaseException as error:
             if self.stopping.is_set():
                 self.log.info("stopped with %s", self._secrets.describe(error))
             else:
@@ -219,14 +218,16 @@ class Task(ABC):
     @contextlib.contextmanager
     def opened(self, call: Caller, **context: Any) -> Iterator[Any]:
         """Open a new copy of the connector, and close it at the end."""
-        connector = self.definition.instance(stopping=self.stopping, log=self.log, **context)
+        connector = self.definition.instance(
+            stopping=self.stopping, log=self.log, _warn=self.warn, **context
+        )
         try:
             call(connector.open())
             yield connector
         finally:
             try:
                 call(connector.close())
-            except Exception as error:  # noqa: BLE001 - it must not replace the first error
+            except Exception as error:
                 self.log.info("close failed: %s", self._secrets.describe(error))
 
     def rest(self, call: Caller, connector: Connector) -> None:
@@ -248,12 +249,6 @@ class Task(ABC):
             status.rate = round((status.records - self._measured[1]) / elapsed, 1)
             self._measured = at, status.records
         self._show(self.facts(), call(connector.status()))
-        if status.details.get("warning") and at >= self._next_warning:
-            self._next_warning = at + _WARNING_SECONDS
-            self.log.warning("%s", status.details["warning"])
-        if now and self.entry.target == "PAUSED" and self.entry.type == "source" and status.details:
-            held = ", ".join(f"{name}={value}" for name, value in status.details.items())
-            self.log.warning("paused, so its source cannot release anything: %s", held)
 
     def _show(self, *facts: Mapping[str, Any]) -> None:
         """Merge the facts of the task and its connector into the status, and log what is new."""
@@ -261,10 +256,15 @@ class Task(ABC):
         problems = {name: why for part in parts for name, why in part.pop("problems", {}).items()}
         waits = [part.pop("waiting_for", "") for part in parts]
         waiting_for = "; ".join(filter(None, waits)) or None
-        warnings = [part.pop("warning", "") for part in parts]
+        warnings = [warning for part in parts if (warning := part.pop("warning", ""))]
         details = {name: value for part in parts for name, value in part.items()}
-        if warning := "; ".join(filter(None, warnings + list(self._warnings)[-_SHOWN_WARNINGS:])):
+        if warning := self._secrets.scrub(
+            "; ".join(warnings + list(self._warnings)[-_SHOWN_WARNINGS:])
+        ):
             details["warning"] = warning
+        for warning in warnings:
+            if warning not in self.status.details.get("warning", ""):
+                self.log.warning("%s", warning)
         for name, reason in problems.items() - self.status.problems.items():
             self.log.warning("problem with %s: %s", name, reason)
         if waiting_for and waiting_for != self.status.waiting_for:

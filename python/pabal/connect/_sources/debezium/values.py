@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import base64
 import json
-import logging
 import re
 from dataclasses import replace
+from functools import partial
 from json.encoder import encode_basestring as json_string
 from typing import Any
 
+from pabal._base.notices import log_once
 from pabal.connect._sources.debezium.options import Options
 from pabal.connect._sources.rows import Column, ToJson, array_of, base64_json, to_json
 from pabal.tables._rows.integer_encodings import day_count, decimal_bytes, microsecond_count
@@ -33,20 +34,10 @@ _HSTORE_PAIR = re.compile(r'("(?:[^"\\]|\\.)*")=>(NULL|"(?:[^"\\]|\\.)*")', re.D
 _PLAIN = {"float32": "float", "float64": "double", "text": "string"}
 
 
-class _Loss:
-    """Warns of the first value of a column that Debezium's format cannot hold."""
-
-    def __init__(self, column: Column, remedy: str) -> None:
-        self._column = column.name
-        self._remedy = remedy
-        self._has_warned = False
-
-    def __call__(self, what: str, written: str) -> str:
-        if not self._has_warned:
-            self._has_warned = True
-            message = "column %s: Debezium's format changes %s; use %s"
-            logging.getLogger("pabal.connect").warning(message, self._column, what, self._remedy)
-        return written
+def _lost(column: Column, remedy: str, what: str, written: str) -> str:
+    """Return what is written for a value that Debezium's format cannot hold, with a warning."""
+    log_once(f"column {column.name}: Debezium's format changes {what}; use {remedy}")
+    return written
 
 
 def representation(column: Column, options: Options) -> tuple[Schema, ToJson]:
@@ -56,9 +47,9 @@ def representation(column: Column, options: Options) -> tuple[Schema, ToJson]:
         items, convert = representation(replace(column, type=kind[:-2]), options)
         return {"type": "array", "items": items | {"optional": True}}, array_of(convert)
     if column.declared == "bigint unsigned" and options.unsigned_bigints == "long":
-        return {"type": "int64"}, _long(_Loss(column, "bigint.unsigned.handling.mode=precise"))
+        return {"type": "int64"}, partial(_long, column)
     if kind.startswith("decimal"):
-        return _decimal(kind, options.decimals, _Loss(column, "decimal.handling.mode=string"))
+        return _decimal(column, options.decimals)
     if kind in ("date", "time", "timestamp", "timestamptz"):
         return _temporal(column, options.times)
     if kind == "bytes":
@@ -78,15 +69,16 @@ def _named(kind: str, name: str, **more: object) -> Schema:
     return {"type": kind, "name": name, "version": 1, **more}
 
 
-def _long(loss: _Loss) -> ToJson:
-    def convert(text: str) -> str:
-        number = int(text)
-        return str(number) if number < 2**63 else loss("large numbers", str(number - 2**64))
+def _long(column: Column, text: str) -> str:
+    if (number := int(text)) < 2**63:
+        return str(number)
+    remedy = "bigint.unsigned.handling.mode=precise"
+    return _lost(column, remedy, "large numbers", str(number - 2**64))
 
-    return convert
 
+def _decimal(column: Column, mode: str) -> tuple[Schema, ToJson]:
+    kind, loss = column.type, partial(_lost, column, "decimal.handling.mode=string")
 
-def _decimal(kind: str, mode: str, loss: _Loss) -> tuple[Schema, ToJson]:
     def finite(convert: ToJson) -> ToJson:
         return lambda text: (
             loss(f"{text} to null", "null") if text in _SPECIAL_DECIMALS else convert(text)
@@ -162,12 +154,12 @@ def _temporal(column: Column, mode: str) -> tuple[Schema, ToJson]:
 
 
 def _interval(column: Column, mode: str) -> tuple[Schema, ToJson]:
-    loss, endless = _Loss(column, "interval.handling.mode=string"), _Loss(column, "format=json")
+    loss = partial(_lost, column, "interval.handling.mode=string")
 
     def convert(text: str) -> str:
         match = _INTERVAL.fullmatch(text)
         if match is None:
-            return endless(f"{text} to null", "null")
+            return _lost(column, 'format="row"', f"{text} to null", "null")
         parts = match.groups("0")
         if mode == "string":
             return '"P{}Y{}M{}DT{}H{}M{}S"'.format(*parts)

@@ -103,7 +103,7 @@ class MysqlSource(LogSource):
             self.open()
             with closing(Connection(self.dsn)) as stream:  # Fails without the privilege.
                 next(filter(None, stream.events(self._position(self._log_end()), _random_id())))
-            return [*self._plan(), *(f"warning: {warning}" for warning in self._warnings)]
+            return self._plan()
 
     def status(self) -> Mapping[str, object]:
         facts: dict[str, object] = {"gtids": self._offset.get("gtids", "")}
@@ -150,7 +150,7 @@ class MysqlSource(LogSource):
         self._logs_cascades = rules.logs_cascades
         self._load_cascades()
         for warning in rules.warnings:
-            self._warn(warning)
+            self.context._warn(warning)
         tables: dict[TableId, Table] = {}
         for name, table in list(self._descriptions.items()):
             obstacle = rules.obstacle or rules.obstacle_of(name[0]) or stored[name].obstacle(table)
@@ -167,7 +167,7 @@ class MysqlSource(LogSource):
         self._cascades.load(self._connection, self._selected)
         for name in self._cascades.hidden:
             if name not in self._selected and not self._logs_cascades:
-                self._warn(
+                self.context._warn(
                     f"foreign keys of {_id(name)} may change the rows that refer to it without "
                     f"notice, because the user cannot see them: {_grant(name)}"
                 )
@@ -207,7 +207,7 @@ class MysqlSource(LogSource):
                         attempt,
                         patience=self._patience,
                         without_transactions=plain,
-                        warn=self._warn,
+                        warn=self.context._warn,
                     )
                     stack.enter_context(attempt.pop_all())
                 break
@@ -359,7 +359,7 @@ class MysqlSource(LogSource):
             try:
                 catalog.definition(self._connection, *name)
             except Denied:
-                self._warn(
+                self.context._warn(
                     f"table {_id(name)} is left out, as the user cannot see it: {_grant(name)}"
                 )
         return name
@@ -367,7 +367,7 @@ class MysqlSource(LogSource):
     def _read_table_map(self, data: bytes) -> TableMap:
         reader = Reader(data)
         current = catalog.describe(self._connection, *table_name(reader))
-        return TableMap(reader, current, self._dialect, self._warn)
+        return TableMap(reader, current, self._dialect, self.context._warn)
 
 
 def _id(name: Name) -> str:

@@ -164,7 +164,7 @@ class PostgresSource(LogSource):
                 if slot
                 else f"creates replication slot {self._slot}",
                 f"{'uses' if publication else 'creates'} publication {self._publication}",
-                *(f"warning: {one}" for one in (*self._warnings, *self._disk_warnings())),
+                *(f"warning: {one}" for one in self._disk_warnings()),
             ]
 
     def status(self) -> Mapping[str, object]:
@@ -186,7 +186,7 @@ class PostgresSource(LogSource):
         if real_time.monotonic() > self._slot_asked_at + _QUIET_WAIT:
             writer = self._catalog.oldest_writer() or "the creation of a replication slot"
             facts["waiting_for"] = f"{writer}, to take a snapshot"
-        return self._status(facts, *warnings)
+        return self._status(facts | {"warning": "; ".join(warnings)})
 
     def _read_gathered(self, offset: LogOffset | None) -> Items:
         # A subclass with its own `read` expects single records.
@@ -202,12 +202,14 @@ class PostgresSource(LogSource):
         with closing(self):
             self.open()
             if self._is_slot_foreign():
-                self._warn(f"slot {self._slot} is kept: it was not created by this connector")
+                self.context._warn(
+                    f"slot {self._slot} is kept: it was not created by this connector"
+                )
                 return
             self._drop_slot()
             self.context.claims.discard(self._claim)
             if not self._publisher.remove():
-                self._warn("the publication is kept: only its owner may drop it")
+                self.context._warn("the publication is kept: only its owner may drop it")
 
     def _disk_warnings(self) -> list[str]:
         if self._catalog.value("current_setting('max_slot_wal_keep_size')") != "-1":
@@ -256,7 +258,7 @@ class PostgresSource(LogSource):
             name = f"{listing.schema}.{listing.name}"
             is_followed = listing.oid in self._offset.get("tables", ())
             if not (listing.is_logged or self.tables or self._has_copies(listing)):
-                self._warn(f"table {name} is left out, because it is not logged")
+                self.context._warn(f"table {name} is left out, because it is not logged")
             elif obstacle := publisher.obstacle(listing, is_followed=is_followed):
                 if (listing.schema, listing.name) in implied:  # It does not stop a first start.
                     self._problems[name] = f"table {name} inherits from a named one, but {obstacle}"
@@ -286,7 +288,7 @@ class PostgresSource(LogSource):
             left_out = [one for one in heirs[parent.oid] if one not in sent]
             names = self._listed([".".join(one) for one in left_out or heirs[parent.oid]])
             fate = "are left out" if left_out else "are sent to topics of their own"
-            self._warn(
+            self.context._warn(
                 f"the topic of table {parent.schema}.{parent.name} lacks the rows of the tables "
                 f"that inherit from it, which {fate}: {names}"
             )
