@@ -22,9 +22,9 @@ from ._sinks.sqlite import SqliteSink as SqliteSink
 from ._sinks.text_files import CsvSink as CsvSink
 from ._sinks.text_files import JsonLinesSink as JsonLinesSink
 from ._sources.lines import LinesSource as LinesSource
-from ._sources.mysql import MysqlSource as MysqlSource
-from ._sources.postgres import PostgresSource as PostgresSource
-from ._sources.sqlite import SqliteSource as SqliteSource
+from ._sources.mysql.source import MysqlSource as MysqlSource
+from ._sources.postgres.source import PostgresSource as PostgresSource
+from ._sources.sqlite.source import SqliteSource as SqliteSource
 from ._sources.table import TableSource as TableSource
 from ._sources.text_files import CsvSource as CsvSource
 from ._sources.text_files import JsonLinesSource as JsonLinesSource

@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Generic, TypeAlias, TypeVar
 
-__all__ = ["Gathered", "Headers", "Offset", "OffsetT", "SourceBatch", "SourceRecord"]
-
 OffsetT = TypeVar("OffsetT")
 Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
 

@@ -1,7 +1,5 @@
 """The error for wrong settings, which `api` offers to connectors."""
 
-__all__ = ["ConfigError", "TopicRefused"]
-
 
 class ConfigError(ValueError):
     """An error that needs a person: wrong settings, or a source that has lost changes.

@@ -15,8 +15,6 @@ from urllib.parse import unquote
 from pabal.connect._api import ConfigError, Connector
 from pabal.connect._config import catalog, fields
 
-__all__ = ["Permissions"]
-
 # Drivers for `TableSource` that only talk to a server.
 _DRIVERS = re.compile(
     r"psycopg2?|pg8000|pymysql|MySQLdb|mysql\.connector|mariadb|oracledb|cx_Oracle|pymssql"

@@ -7,8 +7,6 @@ from pathlib import Path
 
 from pabal.connect._api import ConfigError
 
-__all__ = ["refuse_url"]
-
 
 def refuse_url(path: str | Path) -> None:
     """Refuse a URL such as SQLAlchemy's, which would name a folder ``sqlite:`` as a path."""

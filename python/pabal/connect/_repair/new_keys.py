@@ -11,8 +11,6 @@ from functools import cached_property
 
 from pabal.connect._repair.table_topics import Origin
 
-__all__ = ["NewKeys"]
-
 
 class NewKeys:
     """The claims of one attempt. They are read once, because a read can wait for other workers."""

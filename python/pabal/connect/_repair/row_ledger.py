@@ -11,8 +11,6 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
-__all__ = ["Ledger", "Row"]
-
 Owner = Literal["mine", "other", "unknown"]  # Other tables and connectors may share a topic.
 
 _TABLES = """

@@ -24,8 +24,6 @@ from pabal.tables._rows.connect_json import has_schema
 from pabal.tables._rows.decoding import DELETED, decode, is_debezium
 from pabal.tables._rows.json_values import from_json, to_json
 
-__all__ = ["RowRecords", "digest_of", "name_of", "name_of_plain"]
-
 _Headers = Mapping[str, bytes | None]
 _Marks = tuple[bytes | None, bytes | None, bytes | None]
 _MARKS = (changes.TABLE, changes.COLUMNS, changes.CONNECTOR)

@@ -28,8 +28,6 @@ from pabal.connect._transforms import ConnectRecord, encoded, header_list
 from pabal.tables._rows import changes
 from pabal.tables._rows.json_values import from_json, to_json
 
-__all__ = ["Comparison"]
-
 _PAGE_ROWS = 1000
 _PAGE_BYTES = 4 << 20
 _TRANSACTION_SECONDS = 900  # How long one may stay open: Kafka's transaction.max.timeout.ms.

@@ -13,8 +13,6 @@ from typing import Any
 from pabal.connect._source_items import Offset, SourceBatch
 from pabal.tables._rows.topic_spelling import Spelling
 
-__all__ = ["ALL_ROWS", "Item", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
-
 Item = Offset[Any] | SourceBatch[Any] | None  # None asks for a commit.
 
 

@@ -16,8 +16,6 @@ from pabal.connect._sinks.database import Database, ForeignKey, Name, Table
 from pabal.connect._sinks.edits import Edit, changes_any
 from pabal.connect._sinks.offset_table import OffsetTable, Stored
 
-__all__ = ["Cascades"]
-
 _CACHE_SECONDS = 10.0  # MariaDB opens all tables of a database to list foreign keys.
 
 

@@ -11,8 +11,6 @@ from pabal.tables._rows.changes import Change
 from pabal.tables._rows.column_types import Type
 from pabal.tables._rows.json_values import to_text
 
-__all__ = ["keep_nanoseconds"]
-
 _BELOW_MICROSECONDS = re.compile(r"\.\d{6}0*[1-9]")
 
 

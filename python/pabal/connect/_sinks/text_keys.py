@@ -13,8 +13,6 @@ from pabal.connect._sinks.database import Database, Name, Table
 from pabal.connect._sinks.values import converter, fits
 from pabal.tables._rows.type_names import precision_and_scale
 
-__all__ = ["TextKeys"]
-
 
 class TextKeys:
     """The types in which one task has found the keys of its tables to be spelled."""

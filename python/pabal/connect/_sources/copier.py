@@ -40,8 +40,6 @@ from pabal.connect._sources.rows import Encoder, Table, TableId
 from pabal.connect._sources.schema_checksums import Shape
 from pabal.connect._sources.snapshot_schedule import ALTERED, PATIENCE, Agenda, Need, Postponed
 
-__all__ = ["Copier", "Route"]
-
 _TURN_SECONDS = 0.2  # That a snapshot gets at a time.
 _LOG_TURN_SECONDS = 0.08  # That the log gets in between.
 _DISCOVERY_SECONDS = 1.0, 5.0  # Between two looks at the catalog; longer if they are slow.

@@ -28,8 +28,6 @@ from pabal.connect._sources.rows import (
 from pabal.connect._sources.schema_checksums import Shape
 from pabal.tables._rows import changes
 
-__all__ = ["DatabaseSource", "LogOffset", "Snapshot", "check_pattern"]
-
 _MOST_NAMES = 10  # In one message.
 
 LogOffset = dict[str, Any]

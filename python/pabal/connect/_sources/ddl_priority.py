@@ -8,8 +8,6 @@ from contextlib import contextmanager, suppress
 
 from pabal.connect._sources.snapshot_schedule import ALTERED, Postponed
 
-__all__ = ["giving_way"]
-
 _LOOK_SECONDS = 0.3
 
 

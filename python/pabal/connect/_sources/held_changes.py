@@ -9,8 +9,6 @@ from collections.abc import Iterator, Sequence
 
 from pabal.connect._sources.rows import Message
 
-__all__ = ["HeldChanges"]
-
 _MEMORY_BYTES = 256 << 10
 
 

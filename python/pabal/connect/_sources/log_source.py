@@ -16,26 +16,8 @@ from pabal._base import real_time
 from pabal.connect._api import ConfigError, Offset, SourceItem, SourceRecord
 from pabal.connect._source_items import Gathered
 from pabal.connect._sources.copier import Copier
-from pabal.connect._sources.database_source import (
-    DatabaseSource,
-    LogOffset,
-    Snapshot,
-    check_pattern,
-)
-from pabal.connect._sources.database_source import Items as Items
+from pabal.connect._sources.database_source import DatabaseSource, Items, LogOffset
 from pabal.connect._sources.rows import Message, TableId
-
-__all__ = [
-    "BATCH_BYTES",
-    "RESNAPSHOT",
-    "WAIT",
-    "LogLost",
-    "LogOffset",
-    "LogSource",
-    "Snapshot",
-    "TableId",
-    "check_pattern",
-]
 
 WAIT = 0.1  # Seconds that a source waits for the database before it yields to the worker.
 BATCH_BYTES = 128 << 10  # Of the rows in one batch of a snapshot.

@@ -7,8 +7,6 @@ from typing import NamedTuple
 
 from pabal.connect._sources.rows import Table
 
-__all__ = ["Shape"]
-
 
 class Shape(NamedTuple):
     """Checksums of a table's description, from what matters most to what matters least.

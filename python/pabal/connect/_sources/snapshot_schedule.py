@@ -10,8 +10,6 @@ from pabal.connect._api import ConfigError
 from pabal.connect._repair.table_topics import SnapshotRequest
 from pabal.connect._sources.rows import TableId
 
-__all__ = ["ALTERED", "PATIENCE", "Agenda", "Need", "Postponed"]
-
 _FIRST_PAUSE_SECONDS = 0.1
 _LONGEST_PAUSE_SECONDS = 30.0
 _REST = 4  # A table that needs snapshots all the time gets at most a fifth of the time.

@@ -38,8 +38,6 @@ from pabal.tables._rows.keys import parsed_key
 from pabal.tables._rows.layout import KEY_COLUMNS
 from pabal.tables._rows.registry_formats import framed
 
-__all__ = ["KeyOrder", "altered_keys"]
-
 _Record = Record | ConnectRecord
 _Keys = Callable[[], Mapping[str, Sequence[bytes]]]
 

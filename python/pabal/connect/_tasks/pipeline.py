@@ -13,8 +13,6 @@ from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, Transform, encoded, header_list, transformed
 from pabal.tables._rows import changes
 
-__all__ = ["Converted", "Pipeline", "decoders_of", "records_of"]
-
 
 @dataclass(slots=True)
 class Converted(Offset[Any]):

@@ -19,8 +19,6 @@ from pabal.connect._transforms import ConnectRecord
 from pabal.tables._rows.followed_keys import topic_spelling
 from pabal.tables._rows.topic_spelling import Spelling
 
-__all__ = ["LiveTopics"]
-
 # A replacement finds deleted rows in the topic, which therefore has to keep each row's newest
 # record. The odd number of milliseconds marks a topic that was compacted by this choice.
 _LAG = str(7 * 86_400_000 + 1)

@@ -10,14 +10,15 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from pabal.connect._config.definition import Definition
-from pabal.connect._sources.log_source import LogSource, Snapshot, TableId
-from pabal.connect._sources.mysql import MysqlSource
+from pabal.connect._sources.database_source import Snapshot
+from pabal.connect._sources.log_source import LogSource
 from pabal.connect._sources.mysql.snapshot import MysqlSnapshot
-from pabal.connect._sources.postgres import PostgresSource
+from pabal.connect._sources.mysql.source import MysqlSource
 from pabal.connect._sources.postgres.snapshot import PostgresSnapshot
-from pabal.connect._sources.rows import Batch, Encoder, Table, Transaction
+from pabal.connect._sources.postgres.source import PostgresSource
+from pabal.connect._sources.rows import Batch, Encoder, Table, TableId, Transaction
 from pabal.connect._sources.snapshot_schedule import ALTERED, Postponed
-from pabal.connect._sources.sqlite import SqliteSource
+from pabal.connect._sources.sqlite.source import SqliteSource
 from pabal.connect._transforms import encoded, header_list
 from pabal.connect._verify.copy_format import PADDED, Columns, Lines, json_columns, lines_of
 from pabal.connect._verify.scans import scan_sqlite

@@ -3,7 +3,3 @@
 It reads the binary log itself. The library mysql-replication reconnects unasked, skips events that
 it does not know, and changes some values (an empty SET, the year 0), all of which break exactness.
 """
-
-from pabal.connect._sources.mysql.source import MysqlSource
-
-__all__ = ["MysqlSource"]

@@ -12,10 +12,10 @@ from pabal.connect._api import ConfigError
 from pabal.connect._drivers import quoted
 from pabal.connect._drivers.mysql import pymysql
 from pabal.connect._sources.ddl_priority import giving_way
-from pabal.connect._sources.log_source import BATCH_BYTES, TableId
+from pabal.connect._sources.log_source import BATCH_BYTES
 from pabal.connect._sources.mysql import catalog, locks, values
 from pabal.connect._sources.mysql.connection import Connection, error_code
-from pabal.connect._sources.rows import Column, Row, Table, Transaction
+from pabal.connect._sources.rows import Column, Row, Table, TableId, Transaction
 from pabal.connect._sources.snapshot_schedule import ALTERED, Postponed
 
 _REBUILT = 1412  # The error for a table that is newer than the snapshot.

@@ -19,16 +19,9 @@ from dataclasses import dataclass
 from pabal._base import real_time
 from pabal.connect._api import ConfigError, require
 from pabal.connect._config.kafka_config import KafkaConnectConfig
+from pabal.connect._sources.database_source import Items, LogOffset, Snapshot
 from pabal.connect._sources.debezium.config import mysql_settings
-from pabal.connect._sources.log_source import (
-    WAIT,
-    Items,
-    LogLost,
-    LogOffset,
-    LogSource,
-    Snapshot,
-    TableId,
-)
+from pabal.connect._sources.log_source import WAIT, LogLost, LogSource
 from pabal.connect._sources.mysql import binlog, catalog, charsets, transactions
 from pabal.connect._sources.mysql.cascades import Cascades, Reached
 from pabal.connect._sources.mysql.catalog import Name, Storage
@@ -39,7 +32,7 @@ from pabal.connect._sources.mysql.snapshot import MysqlSnapshot
 from pabal.connect._sources.mysql.statements import Effect
 from pabal.connect._sources.mysql.table_map import Dialect, TableMap, table_name
 from pabal.connect._sources.mysql.values import Reader, Unreadable
-from pabal.connect._sources.rows import Table, Transaction
+from pabal.connect._sources.rows import Table, TableId, Transaction
 from pabal.connect._sources.snapshot_schedule import Postponed
 
 _CACHED_TABLE_MAPS = 4096

@@ -11,8 +11,6 @@ from pabal.connect._sources.postgres.catalog import Catalog
 from pabal.connect._sources.postgres.table_listing import Listing, find_listings, find_publication
 from pabal.connect._sources.rows import TableId
 
-__all__ = ["Publisher"]
-
 
 class Publisher:
     """A publication as of the last `look`. It ``is_own`` unless the settings name it."""

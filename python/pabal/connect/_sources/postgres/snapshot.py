@@ -10,12 +10,11 @@ from pabal._base import real_time
 from pabal.connect._drivers import quoted
 from pabal.connect._drivers.postgres import Connection, connect
 from pabal.connect._sources.ddl_priority import giving_way
-from pabal.connect._sources.log_source import TableId
 from pabal.connect._sources.postgres.catalog import Catalog
 from pabal.connect._sources.postgres.connection import copy_out, run
 from pabal.connect._sources.postgres.pgoutput import format_lsn
 from pabal.connect._sources.postgres.table_listing import Listing
-from pabal.connect._sources.rows import CopyLines, Table, Transaction
+from pabal.connect._sources.rows import CopyLines, Table, TableId, Transaction
 from pabal.connect._sources.schema_checksums import Shape
 from pabal.connect._sources.snapshot_schedule import ALTERED, Postponed
 

@@ -25,18 +25,10 @@ from pabal.connect._api import ConfigError, require
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._drivers.postgres import connect
 from pabal.connect._sources.copier import Route
+from pabal.connect._sources.database_source import Items, LogOffset, Snapshot, check_pattern
 from pabal.connect._sources.debezium.config import postgres_settings
 from pabal.connect._sources.debezium.encoder import logical_message
-from pabal.connect._sources.log_source import (
-    RESNAPSHOT,
-    Items,
-    LogLost,
-    LogOffset,
-    LogSource,
-    Snapshot,
-    TableId,
-    check_pattern,
-)
+from pabal.connect._sources.log_source import RESNAPSHOT, LogLost, LogSource
 from pabal.connect._sources.postgres import pgoutput
 from pabal.connect._sources.postgres.catalog import LOG_END, Catalog, Slot
 from pabal.connect._sources.postgres.pgoutput import format_lsn, parse_lsn
@@ -44,7 +36,15 @@ from pabal.connect._sources.postgres.publisher import Publisher
 from pabal.connect._sources.postgres.snapshot import PostgresSnapshot
 from pabal.connect._sources.postgres.stream import Stream
 from pabal.connect._sources.postgres.table_listing import Listing
-from pabal.connect._sources.rows import HeaderList, Message, Row, Table, Transaction, topic_name
+from pabal.connect._sources.rows import (
+    HeaderList,
+    Message,
+    Row,
+    Table,
+    TableId,
+    Transaction,
+    topic_name,
+)
 from pabal.tables._rows import changes
 
 _RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.

@@ -12,8 +12,6 @@ from typing import Any, NamedTuple
 from pabal.connect._drivers import quoted
 from pabal.connect._drivers.postgres import Connection
 
-__all__ = ["Listing", "Publication", "find_listings", "find_publication"]
-
 _PUBLICATION = """
     select oid, xmin::text, puballtables, pubviaroot, to_jsonb(p) ->> 'pubgencols' = 's',
         array_remove(array[case when not pubinsert then 'insert' end,

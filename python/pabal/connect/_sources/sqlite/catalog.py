@@ -12,17 +12,6 @@ from pabal.connect._drivers import quoted
 from pabal.connect._drivers.sqlite import affinity
 from pabal.tables._rows.announced_columns import Collation
 
-__all__ = [
-    "SqliteTable",
-    "UniqueIndex",
-    "collations",
-    "describe",
-    "has_equal_keys",
-    "last_addable_column",
-    "obstacle",
-    "table_names",
-]
-
 _TOKEN = re.compile(
     r"""--[^\n]*|/\*.*?(?:\*/|$)|x?(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^]]*]"""
     r"|\.?\d[\w.]*(?:[+-]\d+)?|[\w$]+|[<>=!|-]*[<>=|]|\S",

@@ -22,8 +22,6 @@ from pabal.connect._sources.sqlite.catalog import SqliteTable
 from pabal.connect._sources.sqlite.last_columns import LastColumns
 from pabal.connect._sources.sqlite.triggers import CONFLICT_INDEX, NOW, Triggers
 
-__all__ = ["BEGIN", "BUSY_MILLISECONDS", "END", "RECHECK", "Change", "ChangeLog", "Layout"]
-
 BUSY_MILLISECONDS = 5000
 BEGIN, END = "begin", "end"  # Their first value is the id of a request, or 0.
 RECHECK = -1  # In place of that id, it begins a snapshot that may find nothing to repair.

@@ -9,8 +9,6 @@ from pabal.connect._sources.sqlite.change_log import Change, Layout
 from pabal.tables._rows import changes
 from pabal.tables._rows.json_values import to_json
 
-__all__ = ["ChangeEncoder"]
-
 
 class ChangeEncoder:
     """Writes the changes of one layout in pabal's own format."""

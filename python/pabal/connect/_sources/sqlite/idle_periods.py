@@ -11,8 +11,6 @@ import sqlite3
 
 from pabal._base import real_time
 
-__all__ = ["Lulls"]
-
 QUIET_SECONDS = 1.0  # Without a commit, after which the application counts as idle.
 _PATIENCE_SECONDS = 30.0  # After which the source writes although it has found no lull.
 

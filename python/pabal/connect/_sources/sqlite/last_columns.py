@@ -14,8 +14,6 @@ from typing import Any, NamedTuple
 from pabal.connect._drivers import quoted
 from pabal.connect._sources.sqlite.catalog import SqliteTable, last_addable_column
 
-__all__ = ["LastColumns"]
-
 _MAX_ID = 2**63 - 1
 
 

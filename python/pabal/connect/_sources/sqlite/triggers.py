@@ -13,8 +13,6 @@ from collections.abc import Iterable
 from pabal.connect._drivers import quoted
 from pabal.connect._sources.sqlite.catalog import SqliteTable, UniqueIndex
 
-__all__ = ["CONFLICT_INDEX", "NOW", "Triggers"]
-
 NOW = "cast((julianday('now') - 2440587.5) * 86400000 as integer)"  # Constant within a statement.
 CONFLICT_INDEX = """create index if not exists _pabal_conflicts on _pabal_changes (id)
     where operation = 'conflict'"""
