@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any
 
 from pabal._protocol.records import ArrowBatch, Record
 from pabal.connect._api import RecordOrPlace, require
@@ -29,40 +29,6 @@ def _by_topic(keys: Iterable[tuple[str, bytes | None]]) -> dict[str, list[bytes]
         if key:
             found[topic].append(key)
     return found
-
-
-class Batch(Protocol):
-    """Records in the order in which they were polled."""
-
-    def __len__(self) -> int: ...
-
-    def content(self, indexes: Sequence[int]) -> Any:
-        """Return some of the records as the sink takes them."""
-        ...
-
-    def find(self, record: RecordOrPlace) -> int | None:
-        """Return the index of a record that the sink has got."""
-        ...
-
-    def original(self, index: int) -> Record | ConnectRecord:
-        """Return a record as it is in its topic."""
-        ...
-
-    def place(self, index: int) -> Place:
-        """Return the topic, partition and offset of a record."""
-        ...
-
-    def examples(self) -> Iterable[Record | ConnectRecord]:
-        """Return an `original` of each topic, with a value if possible."""
-        ...
-
-    def keys(self) -> Mapping[str, Sequence[bytes]]:
-        """Return the keys of the originals that have one, by topic."""
-        ...
-
-    def without_values(self) -> Iterable[Record | ConnectRecord]:
-        """Return all originals, which may lack their values and headers."""
-        ...
 
 
 class RecordBatch:
@@ -92,6 +58,7 @@ class RecordBatch:
         return size
 
     def content(self, indexes: Sequence[int]) -> Any:
+        """Return some of the records as the sink takes them."""
         if self._results is None:
             return [self._records[index] for index in indexes]
         results = [result for index in indexes for result in self._results[index]]
@@ -101,6 +68,7 @@ class RecordBatch:
         return require("pyarrow", "pyarrow").table(columns, schema=self._schema)
 
     def find(self, record: RecordOrPlace) -> int | None:
+        """Return the index of a record that the sink has got."""
         if not self._indexes:
             self._indexes = {place_of(one): index for index, one in enumerate(self._records)}
             # A transform may have changed the topic, so that only the object identifies a result.
@@ -109,12 +77,15 @@ class RecordBatch:
         return self._indexes.get(id(record), self._indexes.get(place_of(record)))
 
     def original(self, index: int) -> Record:
+        """Return a record as it is in its topic."""
         return self._records[index]
 
     def place(self, index: int) -> Place:
+        """Return the topic, partition and offset of a record."""
         return place_of(self._records[index])
 
     def examples(self) -> Iterable[Record]:
+        """Return an `original` of each topic, with a value if possible."""
         found = {record.topic: record for record in self._records}
         if tombstones := {topic for topic, record in found.items() if record.value is None}:
             others = (record for record in self._records if record.topic in tombstones)
@@ -122,14 +93,16 @@ class RecordBatch:
         return found.values()
 
     def keys(self) -> Mapping[str, Sequence[bytes]]:
+        """Return the keys of the originals that have one, by topic."""
         return _by_topic((record.topic, record.key) for record in self._records)
 
     def without_values(self) -> Iterable[Record]:
+        """Return all originals, which may lack their values and headers."""
         return self._records
 
 
 class TableBatch:
-    """Records as an Arrow table. Objects are only made when a record is rejected."""
+    """Like `RecordBatch`, as an Arrow table. Objects are only made when a record is rejected."""
 
     def __init__(self, batches: Sequence[ArrowBatch]) -> None:
         arrow = require("pyarrow", "pyarrow")
@@ -186,3 +159,6 @@ class TableBatch:
         rows = zip(self.places(), keys.to_pylist(), times.to_pylist(), strict=True)
         for (topic, partition, offset), key, timestamp in rows:
             yield ConnectRecord(topic, None, key, (), timestamp, partition, offset)
+
+
+Batch = RecordBatch | TableBatch  # Its records are in the order in which they were polled.
