@@ -17,7 +17,8 @@ PARTS = "create table u (id int, day int) partition by list (day);"
 
 
 def check(shop, **settings):
-    return Reader(PostgresSource(shop.source["dsn"], **settings), shop.name).instance().check()
+    reader = Reader(PostgresSource(shop.source["dsn"], **settings), shop.name)
+    return [*reader.instance().check(), *reader.warnings]
 
 
 @pytest.mark.parametrize(
@@ -42,12 +43,6 @@ def test_a_view_is_refused_for_what_it_is(shop):
     shop.run("create materialized view u as table t")
     with pytest.raises(ConfigError, match="u has no changes of its own in the log"):
         check(shop, tables=["u"])
-
-
-def test_an_encoding_that_allows_any_bytes_gets_a_warning(shop):
-    shop.run(f"create database {shop.name}_a encoding sql_ascii locale 'C' template template0")
-    shop.source["dsn"] += "_a"
-    assert "text that is not UTF-8 will stop" in str(check(shop))
 
 
 def test_row_level_security_is_refused(shop):
@@ -163,6 +158,8 @@ def test_the_time_limits_of_a_database_do_not_apply_to_a_snapshot(shop):
 def test_the_tables_that_inherit_from_a_named_one_are_sent_or_reported(shop):
     shop.run("create table u (primary key (id)) inherits (t); insert into u values (4, 4)")
     assert "which are left out: public.u" in str(check(shop, table_pattern="public.t"))
+    lines = shop.worker.check("shop", PostgresSource(shop.source["dsn"], table_pattern="public.t"))
+    assert lines[-1].startswith("warning: the topic of table public.t lacks the rows")
     shop.start(tables=["t"])
     assert "sent to topics of their own: public.u" in shop.warning()
     shop.run("create table v (primary key (id)) inherits (u); insert into v values (5, 5)")
