@@ -96,7 +96,7 @@ class RecordBatch:
         """Return the keys of the originals that have one, by topic."""
         return _by_topic((record.topic, record.key) for record in self._records)
 
-    def without_values(self) -> Iterable[Record]:
+    def without_values(self) -> Iterable[Record | ConnectRecord]:
         """Return all originals, which may lack their values and headers."""
         return self._records
 
@@ -154,7 +154,7 @@ class TableBatch:
         topics, keys = self._table["topic"].cast("string"), self._table["key"]
         return _by_topic(zip(topics.to_pylist(), keys.to_pylist(), strict=True))
 
-    def without_values(self) -> Iterable[ConnectRecord]:
+    def without_values(self) -> Iterable[Record | ConnectRecord]:
         keys, times = self._table["key"], self._table["timestamp"].cast("int64")
         rows = zip(self.places(), keys.to_pylist(), times.to_pylist(), strict=True)
         for (topic, partition, offset), key, timestamp in rows:
