@@ -63,7 +63,7 @@ def start(
 
     Examples
     --------
-    >>> import pabal
+    >>> import asyncio, pabal
     >>> shop = pabal.Streams("shop")
     >>> _ = shop.table("prices", float)
     >>> _ = producer.send("prices", b"2.5", key=b"tea").result()

@@ -503,7 +503,7 @@ class Consumer(Connected):
         """Return the offset after the last readable record of each of these partitions.
 
         By default, these are all assigned partitions. You can also pass them as one list.
-"""
+        """
         return self._call(calls.end_offsets(self._poller, *partitions))
 
     def position(self, partition: Partition, timeout: Duration = 30.0) -> int:
