@@ -78,6 +78,7 @@ _DEPLOYING = {
 }
 _ADVISE = 'pabal.explore.advise(rows, keys=["shop", "guest"], partitions=[3, 6])'
 _SPREAD = 'pabal.explore.spread([row["guest"] for row in rows], partitions=6)'
+_SAVE = '.save("keys.svg")  # A notebook draws the result itself.'
 _RECORD_COUNT = "topic.partition(0).count()  # Records; topic.size_bytes() has a topic's bytes."
 _FRAMES = "collect to_polars to_pandas to_arrow"
 
@@ -106,7 +107,8 @@ LINES = {
     },
     "compare": {f"{_ADVISE}  # compare() compares partitioners.": "by columns"},
     "spread": {_SPREAD: "key by column"},
-    "Spread": {"spread.hottest": "hot_keys top_keys"},
+    "Spread": {"spread.hottest": "hot_keys top_keys", f"spread{_SAVE}": "plot"},
+    "Growth": {f"growth{_SAVE}": "plot"},
     "Examination": {
         "topic.plot()": "plot",
     },
@@ -301,7 +303,7 @@ LINES = {
     },
     "Group.reset": {
         'group.reset("orders", to="earliest")': "topic topics",
-        "from pabal.admin._reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
+        "from pabal.admin import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
     },
     "Group.__setattr__": {_RESET_ONE: "offset offsets position"},
     "Group": {
@@ -333,6 +335,7 @@ LINES = {
         "producer.send_offsets(consumer)": "send_offsets_to_transaction",
         # Topic.write passes the keywords that it does not know to its producer.
         'topic.write(rows, key="id")': "by partition_by key_column",
+        'topic.write(rows, time="at")': "timestamp",
         'topic.write(rows, delivery_timeout_ms="5s")': "timeout",
         "topic.clear(); topic.write(rows)": "overwrite",
         'topic.write("orders.csv", delimiter=";")': "sep separator",

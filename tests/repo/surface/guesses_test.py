@@ -69,7 +69,7 @@ GUESSES = {
     "topic.describe()[0].to_polars": "topic.partition(0).to_polars()",
     "topic.partition(0).write": "topic.write([1], partition=0)",
     "group.reset(topic='orders', to=0)": 'group.reset("orders", ',
-    "group.reset(shift=-3)": "from pabal.admin._reset import Shift",
+    "group.reset(shift=-3)": "from pabal.admin import Shift",
     "cluster.consumer(idle_timeout='2s')": "consumer.read()",
     "consumer.read(6)": "consumer.read(limit=6)",
     "topic.aio.send": "cluster.aio.producer()",
@@ -90,6 +90,7 @@ GUESSES = {
     "pabal.explore.moves": "add_partitions(keys, before=3, after=4)",
     "pabal.partition_for": "pabal.explore.partition_for(",
     "cluster.elect_leaders": "cluster.admin().elect_leaders()",
+    "topic.write([{'at': 5}], timestamp='at')": 'time="at"',
     "topic.write([1], timeout=5)": 'delivery_timeout_ms="5s"',
     "cluster.consumer(group='kitchen').commit(row)": "record.offset + 1",
     "cluster.producer(partitioner=lambda key: 0)": "as bytes",
@@ -99,6 +100,8 @@ GUESSES = {
     "pabal.explore.compare([{'id': 1}], key='id', partitions=[3, 6])": "explore.advise(rows, keys=",
     "pabal.explore.spread(['ann'], num_partitions=3)": "did you mean partitions?",
     "pabal.explore.spread(['ann'], 3).hot_keys": "spread.hottest",
+    "pabal.explore.spread(['ann'], 3).plot": "spread.save(",
+    "pabal.explore.add_partitions(['ann'], 3, 4).plot": "growth.save(",
     "pabal.explore.add_partitions(['ann'], old=3, new=4)": "it takes keys, before, after",
     "producer.transaction(consumer=consumer)": "producer.send_offsets(consumer)",
     "cluster.capture": "cluster.worker().create(",
@@ -278,6 +281,8 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
     stand_ins = {"job": object.__new__(pabal.Job), "running": object.__new__(Running)}
     stand_ins["pabal_cluster"] = names["cluster"]
+    stand_ins["spread"] = pabal.explore.spread(["ann"], 3)
+    stand_ins["growth"] = pabal.explore.add_partitions(["ann"], 3, 4)
     stand_ins["application"] = object.__new__(Application)
     stand_ins["pabal_application"] = object.__new__(Applications)
     for line in (line for lines in LINES.values() for line in lines):
