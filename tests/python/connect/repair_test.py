@@ -177,10 +177,11 @@ def test_changed_settings_reach_the_old_rows(shop):
 
 def test_a_routed_table_loses_only_its_own_rows(shop):
     shop.run("create table u (id int primary key, n int); insert into u values (1, 7), (7, 7)")
-    shop.start(transforms=[lambda record: replace(record, topic="shop.all")])
+    # The copy does not read this topic: it would stop at the second table.
+    shop.start(transforms=[lambda record: replace(record, topic="all")])
     shop.run("truncate t")
     shop.worker.wait_until_caught_up()
-    deletes = [one for one in records_of(shop.cluster, "shop.all") if one.value is None]
+    deletes = [one for one in records_of(shop.cluster, "all") if one.value is None]
     assert [one.key for one in deletes] == [b'{"id":1}', b'{"id":2}', b'{"id":3}']
     assert {dict(one.headers)["table"] for one in deletes} == {b"public.t"}
 
