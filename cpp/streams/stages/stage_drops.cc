@@ -53,8 +53,9 @@ std::string_view explanation_of(Drop reason) {
         return "is before that of its key's row, so it is ignored; with history=None, the last "
                "update wins";
     if (reason == Drop::partly_late)
-        return "is so far behind that it may be missing from some of its windows or pairs; raise "
-               "grace= or history=, and end a run with close_windows=False if another one follows";
+        return "is so far behind that it may have missed some of its windows, partners or "
+               "duplicates; raise grace=, history= or unique's within=, and end a run with "
+               "close_windows=False if another one follows";
     return "is too far behind, so it is left out; raise grace= or history=, or idle= if that is "
            "set, and end a run with close_windows=False if another one follows";
 }

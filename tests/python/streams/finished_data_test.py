@@ -250,3 +250,14 @@ def test_the_results_of_old_events_do_not_expire(rows):
         shop.load(cluster, rows).run(cluster, until="end")
         cluster.clock.advance(minutes=10)
         assert len(cluster.topic("copy")) == len(rows["sales"])
+
+
+def test_unique_finds_the_duplicates_among_unsorted_rows(rows, cluster):
+    shop, sales = Shop(), rows["sales"]
+    shop.sales.unique("id", within="1h").select("id").to(f"{shop.id}.out")
+    shop.load(cluster, {"sales": sales + sales[::2]}).run(cluster, until="end")
+    assert shop.results(cluster) == answer("select id from sales", rows)
+
+    oldest = min(sales, key=lambda sale: sale["at"])
+    with pytest.raises(FailedRecordError, match=r"partly late.*within="):
+        shop.load(cluster, {"sales": [oldest]}).run(cluster, until="end")

@@ -6,6 +6,7 @@ depend on how partitions are interleaved, nor on batches, commits and crashes.
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -152,16 +153,23 @@ def test_sessions(draw: Random) -> None:
 def test_unique(draw: Random) -> None:
     events, within = events_of("in", draw), draw.choice((1, 4, 15))
     kept_at: dict[str, int] = {}
-    expected = []
+    expected, late = [], []
     for event in sorted(events):
-        if event.key not in kept_at or kept_at[event.key] + within <= event.seen:
+        if event.at + within <= event.seen:
+            late.append(event)
+        elif event.key not in kept_at or kept_at[event.key] + within <= event.seen:
             kept_at[event.key] = event.at
             expected.append(event.id)
 
     program = Streams("model")
     source(program, "in").unique("key", within=within).to("out")
     test = replay(driver(program, draw), events)
-    assert sorted(row["id"] for row in test.read("out")) == sorted(expected)
+    found = [events[row["id"]] for row in test.read("out")]
+    assert sorted(one.id for one in found if one not in late) == sorted(expected)
+    letters = [json.loads(letter)["id"] for letter in test.read("model-dead-letters")]
+    for event in late:
+        twins = [one for one in found if one.key == event.key and abs(one.at - event.at) < within]
+        assert twins == [event] or event.id in letters if event in found else twins
 
 
 def test_a_fold_sees_rows_in_one_order(draw: Random) -> None:
