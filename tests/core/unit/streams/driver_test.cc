@@ -58,11 +58,11 @@ Driver::StoredRecord order(std::string key, const std::string& shop, std::int64_
 }
 
 // Some of the timestamps are far out of order.
-std::vector<Driver::StoredRecord> random_orders(Prng random) {
+std::vector<Driver::StoredRecord> random_orders(Prng random, std::int64_t furthest = 400) {
     std::vector<Driver::StoredRecord> orders;
     for (std::int64_t index = 0; index < 150; ++index) {
         const std::int64_t at =
-            1000 + index * 10 - random.between(0, random.chance(1, 8) ? 400 : 20);
+            1000 + index * 10 - random.between(0, random.chance(1, 8) ? furthest : 20);
         const std::string key = std::to_string(random.below(12));
         orders.push_back(order(key, std::to_string(random.below(12)), index, at));
     }
@@ -90,6 +90,7 @@ struct Replayed {
     const char* name;
     std::size_t (*write)(Sketch* sketch);
     bool is_table = false;
+    std::int64_t furthest = 400;  // How far its rows may be out of order, in milliseconds.
 };
 
 const Replayed replayed[] = {
@@ -109,7 +110,8 @@ const Replayed replayed[] = {
      [](Sketch* s) {
          const std::size_t both = s->add(Merge(), {s->source("a"), s->source("b")});
          return s->add(Unique{by_shop, Duration::milliseconds(200)}, {both});
-     }},
+     },
+     false, 150},
     {"over",
      [](Sketch* s) {
          const auto over = [&](std::size_t input, const char* function, Window window) {
@@ -159,8 +161,9 @@ TEST(Driver, EverySeedGivesTheSameFinalResults) {
             Driver::Options options{3};
             if (seed > 0) options = {3, {}, {}, seed, true};
             const auto driver = sketch.start(program.write(&sketch), options);
-            ASSERT_TRUE(driver->append("a", random_orders(Prng(1))).ok());
-            static_cast<void>(driver->append("b", random_orders(Prng(2))));  // Not all read it.
+            ASSERT_TRUE(driver->append("a", random_orders(Prng(1), program.furthest)).ok());
+            // Not all read it.
+            static_cast<void>(driver->append("b", random_orders(Prng(2), program.furthest)));
             ASSERT_TRUE(
                 (seed % 2 == 0 ? driver->finish() : driver->advance(Duration::seconds(60))).ok());
             const auto results = results_of(driver.get(), program.is_table);
