@@ -143,10 +143,9 @@ def test_the_maximum_of_a_category_is_refused(cluster):
         program.run(until="end")
 
 
-def test_parts_of_lists_and_structures(cluster, caplog):
+def test_parts_of_lists_and_structures(cluster):
     frame = FRAME.select(shares=pl.concat_list("share"), inner=pl.struct("share", "level"))
     (topic := cluster.create_topic(next(NAMES))).write(frame)
-    assert "the ordered categories within column 'inner' lose their order" in caplog.text
     for make in (
         lambda col: col("shares").list.contains(0.1),
         lambda col: col("shares").list.get(0) == 0.1,
@@ -154,6 +153,21 @@ def test_parts_of_lists_and_structures(cluster, caplog):
     ):
         rows = cluster.streams(topic.name).stream(topic.name).filter(make(col)).head(len(ROWS))
         assert len(rows) == topic.count(make(col)) == len(frame.filter(make(pl.col)))
+
+
+def test_a_nested_category_keeps_its_order(cluster):
+    frame = FRAME.select(inner=pl.struct("n", "level"), levels=pl.concat_list("level"))
+    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    assert topic.to_polars().select(frame.columns).schema == frame.schema
+    severe, in_polars = (one("inner").struct.field("level") >= "error" for one in (col, pl.col))
+    assert (
+        topic.count(severe) == topic.count("inner.level >= 'error'") == len(frame.filter(in_polars))
+    )
+    for condition in (severe, col("levels").list.get(0) >= "error"):
+        program = cluster.streams(next(NAMES), application_server="off")
+        program.stream(topic.name).filter(condition).to(program.id)
+        with pytest.raises(ValueError, match="the ordered categories in column"):
+            program.run(until="end")
 
 
 def test_a_comparison_of_16_bit_floats_is_exact_or_refused(cluster):
@@ -192,8 +206,8 @@ def test_a_product_below_32_bits_is_no_division_by_zero(cluster):
     [FRAME.to_arrow().to_reader(), FRAME.with_columns(unused=pl.lit(1, pl.Int128))],
     ids=["reader", "type that pyarrow lacks"],
 )
-def test_the_look_at_a_frames_types_refuses_nothing(frame):
+def test_the_look_at_a_frames_types_refuses_no_unusual_frame(frame):
     program = Streams("logs")
-    program.stream("logs", Log).filter(col("level") > "error", col("wide") > 1).to("out")
-    wanted = FRAME.filter(pl.col("level").cast(str) > "error", pl.col("wide") > 1)
+    program.stream("logs", Log).filter(col("level") == "error", col("wide") > 1).to("out")
+    wanted = FRAME.filter(pl.col("level") == "error", pl.col("wide") > 1)
     assert len(program.apply(logs=frame)["out"]) == len(wanted)

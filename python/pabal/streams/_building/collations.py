@@ -134,9 +134,10 @@ def _written_types(clients: Clients, topic: str) -> Mapping[str, Type]:
 
 
 def _with_nested(columns: Mapping[str, Type]) -> dict[str, Type]:
-    """Return the columns, and the fields of their structures by their own names."""
-    structures = list(structure_of(columns).nested())
-    return {name: kind for one in reversed(structures) for name, kind in one.columns.items()}
+    """Return the columns, and the fields of their structures; for a list, its items."""
+    structures = [one for one in structure_of(columns).nested() if one.kind == "structure"]
+    members = (member for one in reversed(structures) for member in one.fields)
+    return {one.name: one.type.item if one.type.kind == "list" else one.type for one in members}
 
 
 def _compared_columns(
@@ -180,7 +181,7 @@ def _origins_after(step: Step, inputs: Sequence[tuple[Step, _Origins]], kind: st
         topic, types = step.options["topic"], {one.name: one.type for one in step.shape.schema}
         return {
             name: {_Column(topic, name, is_widened=own == REAL)}
-            for name, own in (_with_nested(types) if kind == "real" else types).items()
+            for name, own in _with_nested(types).items()
             if own.kind == kind
         }
     (first, given), *others = inputs
@@ -209,6 +210,8 @@ def _columns_in(value: Expr, origins: _Origins, kind: str) -> set[_Column]:
     function = value._function
     if function == "col":
         return origins.get(str(value._value), set())
+    if function == "list.get":
+        return _columns_in(value._arguments[0], origins, kind)
     if function == "struct.field":
         return origins.get(str(value._arguments[1]._value), set())
     if function == "str.strip_chars":

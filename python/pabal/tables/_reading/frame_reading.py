@@ -25,7 +25,7 @@ from pabal.tables._reading.held_rows import HeldRows
 from pabal.tables._reading.json_columns import JsonColumns, mask_of
 from pabal.tables._reading.part_columns import PartColumns
 from pabal.tables._reading.polars_filter import restrict, within_limit
-from pabal.tables._reading.polars_frames import to_polars
+from pabal.tables._reading.polars_frames import to_polars, with_enums
 from pabal.tables._reading.record_batches import batch_of, runs_of
 from pabal.tables._reading.scan import Scan
 from pabal.tables._row import METADATA, name_beside
@@ -143,8 +143,8 @@ class FrameReader:
         frame, enums = to_polars(batch), []
         for name in frame.columns:
             kind = NULL if (field := self._field(name)) is None else self._values.types[field]
-            if kind.kind == "text" and kind.categories is not None:
-                enums.append(frame[name].cast(library("polars", "polars").Enum(kind.categories)))
+            if any(part.categories is not None for part in kind.nested()):
+                enums.append(frame[name].cast(with_enums(frame[name].dtype, kind)))
         return frame.with_columns(enums) if enums else frame
 
     def to_pandas(self) -> Any:

@@ -31,6 +31,19 @@ def to_polars(batch: Any) -> Any:
     return frame
 
 
+def with_enums(dtype: Any, kind: Type) -> Any:
+    """Return a type of Polars with an enum wherever ``kind`` has ordered categories of text."""
+    polars = library("polars", "polars")
+    if isinstance(dtype, polars.Struct) and kind.kind == "structure":
+        members = ((one.name, one.dtype) for one in dtype.fields)
+        return polars.Struct({name: with_enums(own, kind.columns[name]) for name, own in members})
+    if isinstance(dtype, polars.List | polars.Array) and kind.kind == "list":
+        item = with_enums(dtype.inner, kind.item)
+        return polars.Array(item, kind.size) if kind.storage == "array" else polars.List(item)
+    is_enum = kind.kind == "text" and kind.categories is not None
+    return polars.Enum(kind.categories) if is_enum else dtype
+
+
 def _in_known_zone(kind: Type) -> Type:
     is_odd = _ODD_ZONE.fullmatch(kind.zone)
     return replace(kind, zone="") if is_odd else kind.with_members(_in_known_zone)

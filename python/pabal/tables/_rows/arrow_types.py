@@ -101,6 +101,9 @@ def column_type(column: Any) -> Type:
             values = column.type.value_type
             raise TypeError(f"ordered categories of {values} are not supported: cast them to text")
         return replace(kind, categories=tuple(column.dictionary.to_pylist()))
+    if kind.fields and not kind.is_category and "ordered=1" in str(column.type):
+        members = iter(column.flatten() if kind.kind == "structure" else [column.values])
+        return kind.with_members(lambda _: column_type(next(members)))
     return kind
 
 

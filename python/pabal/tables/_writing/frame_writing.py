@@ -11,7 +11,6 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.libraries import library
-from pabal._base.notices import log_once
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal.tables._core_columns import write_json
 from pabal.tables._frame_marks import marked
@@ -63,7 +62,7 @@ def _typed_chunks(
         types = _types(batch)
         recipe.check_fields(types)
         recipe.check_metadata(types)
-        _check_categories(batch, types, recipe)
+        _check_categories(types, recipe)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
         headers = [
             *Layout(hidden, is_of_frame=True).headers(),
@@ -135,13 +134,8 @@ def _simplified(batch: Any, sums: list[int]) -> Any:
     return batch
 
 
-def _check_categories(batch: Any, types: Columns, recipe: Recipe) -> None:
+def _check_categories(types: Columns, recipe: Recipe) -> None:
     for name, kind in types.items():
-        if kind.fields and "ordered=1" in str(batch[name].type):
-            log_once(
-                f"the ordered categories within column {name!r} lose their order, so filters on "
-                f"{recipe.topic} compare them as text: give them a column of their own"
-            )
         if kind.categories and len(to_json(kind.categories)) > MOST_CATEGORY_LETTERS:
             recipe.warn_once(
                 f"each record lists all {len(kind.categories):,} ordered categories of column "
