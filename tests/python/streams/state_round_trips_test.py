@@ -428,3 +428,47 @@ def test_a_tuple_in_a_row_is_a_json_array_of_its_length():
     for wrong in (b'{"position":[1]}', b'{"position":[1,2],"tag":[1,"a"]}'):
         with pytest.raises(FailedRecordError, match=r"position|tag"):
             test.send("in", wrong)
+
+
+@pytest.mark.parametrize(
+    ("initial", "total"), [(UUID(int=0), str(UUID(int=1))), (b"", bytearray(b"a"))]
+)
+def test_a_total_of_text_fails_if_it_would_come_back_changed(initial, total):
+    program = Streams("totals")
+    program.stream("numbers", int).group_by(n="value").fold(initial, lambda *_: total).to("out")
+    with pytest.raises(FailedRecordError, match="would come back as"):
+        program.apply(numbers=[1])
+
+
+@dataclass
+class Item:
+    n: object
+
+
+@dataclass
+class Items:
+    items: list[Item] = field(default_factory=lambda: [Item(0), Item(0)])
+    other: Item | None = None
+
+    def on_record(self, step: str) -> str:
+        first = self.items[0]
+        first.n += 1
+        if step == "twice":
+            self.items.append(first)
+        elif step == "elsewhere":
+            self.other = first
+        elif step == "attribute":
+            first.more = 1
+        elif step == "tuple":
+            self.items[1].n = (1,)
+        return f"{self} {vars(first)}"
+
+
+@pytest.mark.parametrize("step", ["twice", "elsewhere", "attribute", "tuple"])
+def test_a_list_of_flat_objects_comes_back(step):
+    program, model, steps = Streams("items"), Items(), ["", step, "", ""]
+    program.stream("steps", str).group_by(key=col("value").is_null()).process(Items).to("out")
+    test = TestDriver(program)
+    for one in steps:
+        test.send("steps", one)
+    assert test.read("out") == list(map(model.on_record, steps))

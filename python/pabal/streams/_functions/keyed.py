@@ -122,6 +122,11 @@ def _text(data: object) -> bytes:
     return text.encode(errors="surrogatepass")
 
 
+def _require_same_text(total: object, decoded: object) -> None:
+    if total != decoded or isinstance(total, bytearray):
+        raise FieldError("", f"the total {total!r} would come back as {decoded!r}")
+
+
 def _state_type(processor: type) -> ValueType:
     found = class_fields(processor)
     if found is None or issubclass(processor, dict | tuple):
@@ -206,7 +211,9 @@ def fold_call(
     def encode(slot: Slot) -> bytes:
         """The engine reads the record up to a zero byte; see ``stages/groups.cc``."""
         record = record_of(slot.value)
-        if is_text:
+        if is_text:  # The record has no room for tags.
+            if type(slot.value) is not result.annotation:
+                _require_same_text(slot.value, result.decode([record])[0])
             return record
         own = _text(tagged(slot.value, place, slot.written))
         return b"%b\0%b" % (record, b"" if own == record else own)

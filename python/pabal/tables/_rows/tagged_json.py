@@ -11,6 +11,7 @@ import contextlib
 import enum
 import functools
 import inspect
+import itertools
 import sys
 from collections import Counter, OrderedDict, abc, defaultdict, deque
 from collections.abc import Callable
@@ -148,6 +149,8 @@ class _Writer:
         if _PLAIN.issuperset(map(type, items)):
             return list(items)
         inner = place.keys if are_keys else place.items
+        if (data := self._flat_objects(items, inner)) is not None:
+            return data
         written, data = self._written.setdefault(inner, {}), []
         for item in items:
             if (known := written.get(id(item))) is None:
@@ -157,6 +160,25 @@ class _Writer:
                     written[id(item)] = known
             data.append(known[1])
         return data
+
+    def _flat_objects(self, items: Any, place: Place) -> list[Any] | None:
+        """Write mutable objects of one class with plain fields without a call for each of them."""
+        first = next(iter(items))
+        layout = _layout(cls := type(first)) if hasattr(first, "__dict__") else None
+        if not layout or layout.is_frozen or layout.has_others or self._shared:
+            return None
+        met = dict(zip(map(id, items), items, strict=True))
+        is_met = len(met) < len(items) or not self._met.keys().isdisjoint(met)
+        if is_met or {*map(type, items)} != {cls}:
+            return None
+        objects, names = [vars(item).copy() for item in items], layout.fields.keys()
+        values = itertools.chain.from_iterable(map(dict.values, objects))
+        if not _PLAIN.issuperset(map(type, values)) or any(x.keys() != names for x in objects):
+            return None
+        self._met |= met
+        self._mutable_count += 1
+        name = _name_of(cls, place)
+        return [{"$": ["object", name, fields]} for fields in objects]
 
     def _entries(self, mapping: Any, place: Place) -> Any:
         if not _TEXT.issuperset(map(type, mapping)) or "$" in mapping:
