@@ -7,6 +7,7 @@ import pytest
 
 import pabal
 from pabal.streams import StreamsError, col
+from pabal.streams._building import key_schemas
 from python.streams.live import BROKERS, PATIENCE
 
 
@@ -55,6 +56,18 @@ def test_two_spellings_in_two_partitions_stop_a_program(cluster, program):
         send(cluster, topic, b'{"id":1}', 0)
         running.wait_until_caught_up(PATIENCE)
         send(cluster, topic, b"1", 1)
+        running.wait(PATIENCE)
+
+
+def test_a_first_key_that_cannot_be_checked_stops_a_program(cluster, program, monkeypatch):
+    def time_out(*_):
+        raise TimeoutError("no leader")
+
+    topic = cluster.create_topic(uuid4().hex)
+    program.table(topic.name, Row).to(uuid4().hex)
+    with pytest.raises(StreamsError, match="cannot be checked"), program.start() as running:
+        monkeypatch.setattr(key_schemas, "outer_records", time_out)
+        send(cluster, topic, b"1")
         running.wait(PATIENCE)
 
 

@@ -8,8 +8,8 @@ spellings are refused instead, because other writers' timestamps may be times of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from pabal import errors
@@ -28,7 +28,7 @@ from pabal.tables._rows.topic_types import outer_records
 __all__ = ["ordered_across_key_schemas"]
 
 _SAMPLE_OFFSETS = 8  # At each end of a partition. Some may be the markers of transactions.
-_TIMEOUT_MS = 2000  # A partition without a leader must not hold up the start, or a task.
+_TIMEOUT_MS = 2000  # A partition without a leader must not hold up the start.
 _OWN_HEADERS = {POSITION, KEY_COLUMNS}
 _NOT_ORDERED = (
     "the keys of {} have several schemas or spellings, so a table with everywhere=True may keep an "
@@ -64,7 +64,9 @@ def ordered_across_key_schemas(
     if not options["key"]:
         if options["is_key_declared"]:
             return step
-        with _hasty(clients) as readers:
+        # Without a sample, the source makes up for it at its first key.
+        hasty = {**clients.given, "default_api_timeout_ms": _TIMEOUT_MS}
+        with suppress(errors.PabalError, TimeoutError), Clients(clients.servers, hasty) as readers:
             sample = _sample(readers, topic)
         return _watching(step, sample, _TWO_KEYS.format(topic), clients, joins_match)
     is_in_log_order = options["is_table"] and options["time"] is None
@@ -107,14 +109,17 @@ def _watching(
         """Make up for the checks of the start, since a task sees only its own partition."""
         if (spelling := spelling_of(key_text(key))) in checked:
             return ""
-        with _hasty(clients) as readers:
-            later = _sample(readers, topic)
-            keys = [key, *(one.key for one in later if one.key)]
-            if has_two_spellings(keys) and not _is_respelled_safely(later):
-                return error
-            if not joins_match(readers):
-                return _NO_MATCH.format(topic)
-            checked.add(spelling)
+        try:
+            with Clients(clients.servers, clients.given) as readers:
+                later, do_joins_match = _sample(readers, topic), joins_match(readers)
+        except (errors.PabalError, TimeoutError) as failure:
+            return f"the first keys of {topic} cannot be checked: {failure}; start it again"
+        keys = [key, *(one.key for one in later if one.key)]
+        if has_two_spellings(keys) and not _is_respelled_safely(later):
+            return error
+        if not do_joins_match:
+            return _NO_MATCH.format(topic)
+        checked.add(spelling)
         return ""
 
     watch = {"needs_one_spelling": True, "spelling_error": error}
@@ -125,14 +130,6 @@ def _watching(
 def _is_respelled_safely(sample: Sequence[Record]) -> bool:
     """When pabal's sources and programs respell a key, they delete the old spelling."""
     return bool(sample) and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample)
-
-
-@contextmanager
-def _hasty(clients: Clients) -> Iterator[Clients]:
-    """Give clients for a look that the next start repeats. An error just ends the block."""
-    settings = {**clients.given, "default_api_timeout_ms": _TIMEOUT_MS}
-    with suppress(errors.PabalError, TimeoutError), Clients(clients.servers, settings) as readers:
-        yield readers
 
 
 def _sample(clients: Clients, topic: str) -> list[Record]:
