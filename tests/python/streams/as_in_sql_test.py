@@ -165,7 +165,8 @@ def change(database, test, chance):
 
 @pytest.mark.parametrize("query", QUERIES)
 def test_a_result_equals_its_query(query):
-    chance, blog = random.Random(f"{SEED} {query}"), Streams("blog", on_error=lambda _: True)
+    chance = random.Random(f"{SEED} {query}")
+    blog = Streams("blog", on_error="skip") if "60 / likes" in query else Streams("blog")
     posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")
     QUERIES[query](posts, people).to("out")
     test, written = TestDriver(blog, partitions=3, seed=SEED, crashes=True), {}
