@@ -479,3 +479,32 @@ def test_a_namesake_does_not_displace_state_that_cannot_be_computed_again(report
     report.version(peeked).run(until="end")
     with pytest.raises(IncompatibleProgramError, match="would see all rows again"):
         with_a_namesake(report, peeked).run(until="end")
+
+
+JOINS = {
+    "stream": lambda sales, shops: (
+        sales.to_stream().join(shops, on="shop").unique("cents", within=60)
+    ),
+    "tables": lambda sales, shops: sales.join(shops, on="shop"),
+    "semi": lambda sales, shops: sales.join(shops, on="shop", how="semi"),
+}
+
+
+def joined(report, kind):
+    shops = report.cluster.create_topic(f"{report.id}.shops", partitions=2, exist_ok=True)
+    shops.write([{"shop": "b", "town": "Ulm"}], key="shop")
+    program = report.cluster.streams(report.id, application_server="off")
+    JOINS[kind](program.table(report.sales.name), program.table(shops.name)).to(report.out)
+    return program
+
+
+@pytest.mark.parametrize("kind", JOINS)
+def test_a_join_stops_at_a_new_field_and_then_goes_on_with_it(report, kind):
+    program, sale = joined(report, kind), {"shop": "b", "paid": True, "cents": 1, "note": "new"}
+    program.run(until="end")
+    report.sales.write([sale], keys=["4"])
+    with pytest.raises(StreamsError, match="note"):
+        program.run(until="end")
+    joined(report, kind).run(until="end")
+    rows = report.cluster.topic(report.out).read().values
+    assert any(row.items() >= sale.items() for row in rows if row)

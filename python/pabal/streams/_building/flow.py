@@ -246,9 +246,7 @@ class Flow(Generic[T]):
         # The others fail there.
         self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 
-    def head(
-        self, limit: int = 5, *, bootstrap_servers: Servers | None = None
-    ) -> preview.Preview:
+    def head(self, limit: int = 5, *, bootstrap_servers: Servers | None = None) -> preview.Preview:
         """Compute the first rows of this step now. Nothing is written or committed.
 
         It reads at most the first 100,000 records of each source, and then closes all windows.
@@ -318,8 +316,7 @@ class Flow(Generic[T]):
     def _drop(self, columns: Iterable[str | Iterable[str]]) -> Node:
         names = [name for one in columns for name in ([one] if isinstance(one, str) else one)]
         self._require_columns("drop", names)
-        kept = [(name, column(name)) for name in self._node.names if name not in names]
-        return self._node.then("select", labelled("drop", names), columns=kept, keeps_others=False)
+        return self._node.without(names)
 
     def _rename(self, mapping: Mapping[str, str]) -> Node:
         self._require_columns("rename", mapping_of(mapping, "new names by old names"))

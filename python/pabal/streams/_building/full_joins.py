@@ -69,7 +69,8 @@ def _fully_joined(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
         joined = _by_columns(join, on, None, None, coalesces=True)
         copies = {name + join.suffix for name, _ in key_of(on)}
         own = {*join.left.names, *join.right.names}
-        return _selected(joined, [name for name in joined.names if name not in copies - own])
+        copies = (copies - own) & {*joined.names}
+        return joined.without(sorted(copies)) if copies else joined
     parts = zip(key_origins(join.left.step), key_origins(join.right.step), strict=False)
     if any(all(map(may_be_null, pair)) for pair in parts):
         with suppress(ValueError):  # After a cast, only the keys may be comparable.

@@ -134,8 +134,8 @@ class Join:
             origin = origin_of(self.right.step, part)
             if (inferred := origin.step.options.get("inferred")) and origin.name in inferred.key:
                 copies |= {name + self.suffix} - {*self.left.names, *self.right.names}
-        kept = [name for name in joined.names if name not in copies]
-        return joined if len(kept) == len(joined.names) else joined.select("select", key_of(kept))
+        copies &= {*joined.names}
+        return joined.without(sorted(copies)) if copies else joined
 
     def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> Node | None:
         """Return the join of the releases that took all but other columns for the key."""

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal._base.arguments import text, topic_name
 from pabal.errors import InvalidTopicError
 from pabal.streams._building.steps import Step, Steps
-from pabal.tables._expressions.expr import Expr, IntoExpr
+from pabal.tables._expressions.expr import Expr, IntoExpr, column
 from pabal.tables._expressions.functions import record
 from pabal.tables._expressions.outputs import named_expressions
 from pabal.tables._rows.column_types import hidden
@@ -107,6 +107,11 @@ class Node:
         label = labelled(verb, (name for name, _ in columns))
         return self.then("select", label, columns=columns, keeps_others=keeps_others)
 
+    def without(self, names: Collection[str]) -> Node:
+        """Add a step that drops columns. Unlike `select`, it would pass a new field on."""
+        kept = [(name, column(name)) for name in self.names if name not in names]
+        return self.then("select", labelled("drop", names), columns=kept, keeps_others=False)
+
     def call(self, call: Call, *, serializes: bool = False, yields_many: bool = False) -> Node:
         """Add a step that calls a function, perhaps the one that makes the values of a sink."""
         options: dict[str, Any] = {"serializes": serializes, "yields_many": yields_many}
@@ -118,8 +123,7 @@ class Node:
 
     def without_copies(self) -> Node:
         """Return these rows as a result has them."""
-        kept = [name for name in self.names if name not in self.copies]
-        return self.select("select", key_of(kept)) if self.copies else self
+        return self.without(sorted(self.copies)) if self.copies else self
 
     def ending(self, make: Callable[[Node], Node]) -> Node:
         """Keep the sink or the table that ``make`` adds to these rows."""

@@ -33,7 +33,7 @@ def with_matches(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs, *, want
     marks = values.select("select", [(_FOUND, literal(True))])
     marked = looked_up(join.left, marks, left, "left", join.name, by_name=on is not None)
     kept = marked.then("filter", marked.step.label, condition=column(_FOUND).is_null() != wanted)
-    return _with_rows_of(join.left, kept.select("select", key_of(join.left.names)))
+    return _with_rows_of(join.left, kept.without(kept.names[len(join.left.names) :]))
 
 
 def crossed(join: Join) -> Node:
