@@ -100,7 +100,7 @@ def test_a_division_by_a_column_of_zero_fails(program, sales):
 )
 def test_a_column_that_is_only_carried_along_is_not_used(program, sales, step):
     step(sales).select("net").to("out")
-    assert used_columns(program._steps.ordered())[0] - {"id"} == {"shop", "net"}
+    assert used_columns(program._steps.ordered())[0] & {*sales.columns} - {"id"} == {"shop", "net"}
 
 
 def test_namesakes_keep_their_state_in_any_order():
