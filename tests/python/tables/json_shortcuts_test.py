@@ -149,7 +149,9 @@ def test_stored_records_become_the_same_rows(cluster, seed):
     def fields(rows):
         return [[typed(getattr(row, f.name)) for f in dataclasses.fields(row)] for row in rows]
 
-    assert fields(topic.read()) == fields(RowDecoder({}).rows(records))
+    expected = fields(RowDecoder({}).rows(records))
+    assert fields(topic.read()) == expected
+    assert fields(topic.wait_for(len(records))) == expected
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=20, first=SEED))

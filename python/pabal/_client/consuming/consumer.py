@@ -856,6 +856,12 @@ def poller_of(consumer: Consumer) -> Poller:
     return consumer._poller
 
 
+def poll_list(consumer: Consumer, timeout: float) -> _core.RecordList:
+    """Poll a consumer without a group for records that the core can decode."""
+    poller, caller = consumer._poller, ThreadWorker(threading.current_thread())
+    return consumer._take(poller.poll(poller.take_list, timeout, None, caller))
+
+
 def runs_of(consumer: Consumer) -> ConsumerRuns:
     """Return the part of a consumer that carries out `Consumer.run`."""
     return consumer._runs

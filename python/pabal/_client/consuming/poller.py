@@ -30,7 +30,7 @@ from pabal._client.following import ConsumerFollower
 from pabal._client.renewals import Renewals
 from pabal._client.settings import RebalanceListener
 from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
-from pabal._core import ArrowBatch, Record
+from pabal._core import ArrowBatch, Record, RecordList, RecordSieve
 from pabal._host import ending
 from pabal._host.blocking import WouldBlock, without_blocking
 from pabal._protocol.partitions import TopicPartition
@@ -50,7 +50,7 @@ _log = logging.getLogger("pabal")
 _listener_call: ContextVar[object] = ContextVar("pabal_listener_call", default=None)
 
 T = TypeVar("T")
-Batch = TypeVar("Batch", list[Record], ArrowBatch)
+Batch = TypeVar("Batch", list[Record], ArrowBatch, RecordList)
 
 
 class Taker(Protocol):
@@ -120,6 +120,13 @@ class Poller:
         """Return them as an Arrow batch."""
         return self.core.poll_arrow(most, POLLS.number)
 
+    def take_list(self, most: int) -> RecordList:
+        """Return them without a Python object for each. The consumer has no group."""
+        records = RecordList()
+        for *_, run in self.core.sift(0, most, RecordSieve()):
+            records.extend(run)
+        return records
+
     def take_next(self, holder: Holder) -> Record | None:
         """Return the next record of a loop, which may go on with the core's quick steps."""
         return self.core.step(holder.number)
@@ -127,7 +134,7 @@ class Poller:
     def poll(
         self, take: Callable[[int], Batch], timeout: Duration, most: int | None, caller: Worker
     ) -> Steps[Batch]:
-        """Carry out `Consumer.poll`, with `take_records` or `take_arrow`."""
+        """Carry out `Consumer.poll`, with `take_records`, `take_arrow` or `take_list`."""
         limit = seconds(timeout, "timeout")
         most = self.max_poll_records if most is None else whole(most, "limit or max_records", 1)
         self.ask_for_more(POLLS, caller)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import heapq
 from collections import deque
-from collections.abc import Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from datetime import datetime
+from itertools import zip_longest
 from operator import attrgetter
-from typing import Any
+from typing import Any, Literal
 
 from pabal import errors
 from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
@@ -15,7 +16,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
-from pabal._client.consuming.consumer import Consumer, poller_of, watch_truncations
+from pabal._client.consuming.consumer import Consumer, poll_list, poller_of, watch_truncations
 from pabal._client.requests import Client
 from pabal._client.waits.groups import Commits
 from pabal._client.waits.loop import NotYet, Wait
@@ -76,7 +77,9 @@ class Arrivals:
         self._noun = "record" if where is None and key is None else "matching record"
         self._matches: dict[TopicPartition, list[Row]] = {}  # Not filtered by Polars yet.
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
-        self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
+        self._decodes_all = condition is None and key is None and not self._decoder.unwraps
+        # They outlast an error that passes. Each has its row, if the core has decoded it.
+        self._unjudged: deque[tuple[Record, Row | Literal[False] | None]] = deque()
         self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.
         self._other_count = 0
         self._open: list[TopicPartition] = []  # The partitions with an open transaction.
@@ -224,12 +227,15 @@ class Arrivals:
         return offsets_at(self._since, starts, ends, listed)
 
     def _poll(self, timeout: float) -> None:
-        self._unjudged.extend(filter(self._is_since, self._consumer.poll(timeout)))
+        records = poll_list(self._consumer, timeout)
+        if self._since != "earliest":
+            records = records.select(list(map(self._is_since, records)))
+        rows = self._decoder.plain_rows(records) if records and self._decodes_all else ()
+        self._unjudged.extend(zip_longest(records, rows))
         while self._unjudged:
-            record = self._unjudged[0]
-            shown = self._decoder.unwrapped(record)
-            row = self._decoder.row(shown) if shown and self._sieve.matches(shown) else None
-            if row is not None and self._is_wanted(row):
+            record, plain = self._unjudged[0]
+            row = plain or self._sifted(record)
+            if row is not None and (self._function is None or _is_wanted(self._function, row)):
                 self._matches[TopicPartition(row.topic, row.partition)].append(row)
             else:
                 self._other_count += 1
@@ -248,12 +254,9 @@ class Arrivals:
             return record.timestamp >= timestamp(self._since)
         return not isinstance(self._since, int) or record.offset >= self._since
 
-    def _is_wanted(self, row: Row) -> bool:
-        verdict = self._function is None or self._function(row)
-        if isinstance(verdict, Coroutine):
-            verdict.close()
-            raise TypeError("where returned a coroutine: pass a plain function")
-        return bool(verdict)
+    def _sifted(self, record: Record) -> Row | None:
+        shown = self._decoder.unwrapped(record)
+        return self._decoder.row(shown) if shown and self._sieve.matches(shown) else None
 
     def _rows(self) -> Rows:
         return Rows(heapq.merge(*self._chosen(), key=attrgetter("timestamp")))
@@ -285,3 +288,10 @@ class Arrivals:
             names = ", ".join(f"{topic}-{index}" for topic, index in self._open)
             lines.append(f"A transaction is open in {names}, and hides all later records.")
         return "\n".join([*lines, *self._sieve.findings().notes])
+
+
+def _is_wanted(where: Callable[[Row], object], row: Row) -> bool:
+    if isinstance(verdict := where(row), Coroutine):
+        verdict.close()
+        raise TypeError("where returned a coroutine: pass a plain function")
+    return bool(verdict)

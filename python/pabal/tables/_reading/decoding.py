@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterable, Iterator, Set
+from collections.abc import Callable, Iterable, Iterator, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from pabal._base.arguments import flag
 from pabal._base.notices import warn
@@ -149,9 +149,18 @@ class RowDecoder:
 
     def rows_in(self, lists: Iterable[RecordList]) -> RowIterator:
         """Like `rows`. The core decodes JSON and text itself, and calls `row` for the others."""
+        return self._rows_in(lists, self.row)
+
+    def plain_rows(self, records: RecordList) -> Iterator[Row | Literal[False]]:
+        """Yield the row of each record that the core decodes, and False for each other one."""
+        return self._rows_in([records], lambda _: False)
+
+    def _rows_in(
+        self, lists: Iterable[RecordList], row_of: Callable[[Record], object]
+    ) -> RowIterator:
         return RowIterator(
             lists,
-            row_of=self.row,
+            row_of=row_of,
             has_shortcut=not (any(self._chosen.values()) or self.value_format),
             row_class=Row,
             headers_class=RowHeaders,
