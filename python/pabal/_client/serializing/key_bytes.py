@@ -28,6 +28,8 @@ def key_bytes(key: object) -> bytes | None:
     """
     if type(key) is str:
         return key.encode()
+    if type(key) is bytes:
+        return key
     data = key_data(key)
     if isinstance(data, bytes | bytearray | memoryview):
         return bytes(data)

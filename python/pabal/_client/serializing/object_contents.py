@@ -29,6 +29,8 @@ def content_of(value: Any, *, keeps_nan: bool = False) -> Any:
     >>> content_of(dataclasses.make_dataclass("Order", ["cups"])(2)), content_of(math.nan)
     ({'cups': 2}, None)
     """
+    if type(value) is bytes:
+        return value
     if isinstance(value, float):
         return None if math.isnan(value) and not keeps_nan else value
     if isinstance(value, Mapping):

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import is_dataclass
 from datetime import date, datetime, time
 from enum import Enum
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -113,6 +113,11 @@ class Recipe:
         if message not in self._notices:
             self._notices.add(message)
             warn(message)
+
+    @cached_property
+    def reads_values(self) -> bool:
+        """Whether a key, a time or a serializer depends on what the values contain."""
+        return any(one is not None for one in (self.key, self.timestamp, self.value_serializer))
 
     def check_fields(self, names: Iterable[str]) -> None:
         """Raise a `ValueError` unless the fields for the key and the timestamp are among these."""
@@ -261,6 +266,8 @@ def _record(
             if recipe.key is None:
                 key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
             moment, item, content = item.timestamp, item.value, item.value
+            if type(item) is bytes and not recipe.reads_values:
+                return kept.get("value", item), key, moment, own
         elif json is None:
             content = item
         # A serializer gets the row itself, so only the fields of the key and the time are read.
