@@ -91,17 +91,20 @@ def read(client: Client, group: str) -> dict[TopicPartition, int]:
     return read_each(client, [group])[group]
 
 
-def read_each(client: Client, names: Collection[str]) -> dict[str, dict[TopicPartition, int]]:
-    """Return the same for many groups."""
+def read_each(
+    client: Client, names: Collection[str], *ignored: type[KafkaError]
+) -> dict[str, dict[TopicPartition, int]]:
+    """Return the same for many groups, except those with an ``ignored`` error."""
     client = client.within()
     results = committed_of_each(client, names)
-    found = results.all()
-    empty = [name for name in results.brokers if not found[name]]
+    found = results.all(*ignored)
+    empty = [name for name in results.brokers if name in found and not found[name]]
     shares = starts_of_each(client, empty, results.brokers)
-    found |= shares.all(errors.UnsupportedVersionError)
+    found |= shares.all(errors.UnsupportedVersionError, *ignored)
     return {
         name: {partition: one.offset for partition, one in found[name].items() if one.offset >= 0}
         for name in names
+        if name in found
     }
 
 

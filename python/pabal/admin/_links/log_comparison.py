@@ -71,10 +71,10 @@ class LogComparison:
     record_count: int = 0
     _tallies: dict[tuple[str, str], _Tally] = field(default_factory=dict)
 
-    def differences(self) -> list[str]:
-        """Read both logs, and describe each kind of difference."""
+    def differences(self, *, stable: int) -> list[str]:
+        """Describe each kind of difference. No transaction is open before the offset ``stable``."""
         start, end = self.offsets
-        stable = max(start, min(end, *self._both(LOG_END)))
+        stable = max(start, min(end, stable))
         while start < stable:
             start, keys = self._compare(Cut(start, stable), is_committed=True)
             if keys:

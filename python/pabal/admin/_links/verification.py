@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import replace
 
 from pabal import _core
+from pabal._base.arguments import LOG_END
 from pabal._base.display import progress_line
 from pabal._base.real_time import monotonic
 from pabal._client import requests
 from pabal._client.requests.offsets import Span
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.descriptions import ConfigEntry, TopicPartition
 from pabal.admin._links.broker_status import (
     COPY_STATES,
     Survey,
@@ -87,15 +87,24 @@ class _Comparison:
 
         yield from self._of_groups(offsets_before, offsets, offsets_after, spans)
         yield from self._of_coverage()
+        theirs, ours = (
+            requests.configs.describe_each(side.admin, "topic", self.topics).all()
+            for side in (self._source, self._here)
+        )
         for topic in sorted(self._copies):
-            yield from self._of_settings(topic)
+            yield from _of_settings(topic, theirs[topic], ours[topic])
         ranges: dict[TopicPartition, Cut] = {}
         for partition in sorted(spans.keys() | spans_after.keys()):
             before = spans_before.get(partition, Span(0, 0))
             yield from self._of_bounds(
                 partition, before, spans.get(partition), spans_after.get(partition), ranges
             )
-        yield from self._of_records(ranges)
+        compacted = {
+            topic
+            for topic, settings in (*theirs.items(), *ours.items())
+            if "compact" in (settings["cleanup.policy"].value or "")
+        }
+        yield from self._of_records(ranges, {*compacted, *self._found.compacted})
 
     def _look(self) -> list[str]:
         """Find the topics that both clusters have, and describe the others."""
@@ -134,16 +143,21 @@ class _Comparison:
 
     def _offsets(self, side: Session) -> Offsets:
         """The offsets in the copied topics of the groups that the link copies."""
-        pattern, found = self._settings.get("groups") or "", {}
-        for listing in requests.groups.list_all(side.admin) if pattern and self._copies else ():
-            # The brokers report a group that is forbidden to the link.
-            with suppress(GroupIdNotFoundError, GroupAuthorizationFailedError):
-                if _core.matches_topic_pattern(pattern, listing.id):
-                    if listing.type == "share":
-                        self._queues.add(listing.id)
-                    stored = requests.group_offsets.read(side.admin, listing.id)
-                    found[listing.id] = {k: v for k, v in stored.items() if k.topic in self._copies}
-        return found
+        if not (pattern := self._settings.get("groups")) or not self._copies:
+            return {}
+        listings = requests.groups.list_all(side.admin)
+        kinds = {
+            one.id: one.type for one in listings if _core.matches_topic_pattern(pattern, one.id)
+        }
+        self._queues |= {group for group, kind in kinds.items() if kind == "share"}
+        # The brokers report a group that is forbidden to the link.
+        stored = requests.group_offsets.read_each(
+            side.admin, kinds, GroupIdNotFoundError, GroupAuthorizationFailedError
+        )
+        return {
+            group: {one: at for one, at in offsets.items() if one.topic in self._copies}
+            for group, offsets in stored.items()
+        }
 
     def _of_groups(
         self, before: Offsets, here: Offsets, after: Offsets, spans: Mapping[TopicPartition, Span]
@@ -173,22 +187,6 @@ class _Comparison:
         )
         yield from coverage.remarks()
         yield from coverage.of_hidden_topics(self._source.admin)
-
-    def _of_settings(self, topic: str) -> Iterator[Remark]:
-        theirs, ours = (
-            requests.configs.describe(side.admin, "topic", topic)
-            for side in (self._source, self._here)
-        )
-        names = {key for side in (theirs, ours) for key in side if side[key].source == "topic"}
-        own = _RETENTION if _OWN in ours else ()
-        for name in sorted((names | _CONTENT_SETTINGS) & theirs.keys()):
-            if name.startswith(_LOCAL_SETTINGS):
-                continue
-            if name not in ours:
-                yield Note(f"topic {topic}: pabal does not support its setting {name}")
-            elif (value := ours[name].value) != theirs[name].value:
-                text = f"topic {topic}: {name} is {value} here, {theirs[name].value} at the source"
-                yield Note(text) if name in own else Problem(text)
 
     def _of_bounds(
         self,
@@ -225,15 +223,14 @@ class _Comparison:
     def _is_reversed(self, topic: str) -> bool:
         return self._source.topic_settings(topic).get("pabal.link.state") in COPY_STATES
 
-    def _is_compacted(self, topic: str) -> bool:
-        policies = (
-            side.topic_settings(topic)["cleanup.policy"] for side in (self._source, self._here)
-        )
-        return topic in self._found.compacted or any("compact" in one for one in policies)
-
-    def _of_records(self, ranges: Mapping[TopicPartition, Cut]) -> Iterator[Remark]:
+    def _of_records(
+        self, ranges: Mapping[TopicPartition, Cut], compacted: Collection[str]
+    ) -> Iterator[Remark]:
         ranges = {one: cut for one, cut in ranges.items() if cut.start < cut.end}
-        compacted = {*filter(self._is_compacted, {one.topic for one in ranges})}
+        theirs, ours = (
+            requests.offsets.at(side.admin, ranges, LOG_END, committed=True).all()
+            for side in (self._source, self._here)
+        )
         total, done = sum(cut.end - cut.start for cut in ranges.values()), 0
         with progress_line() as show:
 
@@ -246,6 +243,22 @@ class _Comparison:
                 logs = LogComparison(
                     self._source, self._here, one, cut, one.topic in compacted, progress
                 )
-                yield from (Problem(f"{name_of(one)}: {text}") for text in logs.differences())
+                differences = logs.differences(stable=min(theirs[one], ours[one]))
+                yield from (Problem(f"{name_of(one)}: {text}") for text in differences)
                 self.record_count += logs.record_count
                 done += cut.end - cut.start
+
+
+def _of_settings(
+    topic: str, theirs: Mapping[str, ConfigEntry], ours: Mapping[str, ConfigEntry]
+) -> Iterator[Remark]:
+    names = {key for side in (theirs, ours) for key in side if side[key].source == "topic"}
+    own = _RETENTION if _OWN in ours else ()
+    for name in sorted((names | _CONTENT_SETTINGS) & theirs.keys()):
+        if name.startswith(_LOCAL_SETTINGS):
+            continue
+        if name not in ours:
+            yield Note(f"topic {topic}: pabal does not support its setting {name}")
+        elif (value := ours[name].value) != theirs[name].value:
+            text = f"topic {topic}: {name} is {value} here, {theirs[name].value} at the source"
+            yield Note(text) if name in own else Problem(text)

@@ -3,9 +3,11 @@
 import json
 import random
 import shutil
+from collections import Counter
 
 import pytest
 
+from pabal._client.requests import sending
 from pabal.admin._links import log_comparison
 from python.admin.links.inspection import COMPACTED, clean, commit, delete_for_good, send, values
 
@@ -34,6 +36,25 @@ def test_compaction_transactions_and_trimming_are_no_differences(seoul, link, se
             producer.abort_transaction()
             assert (report.differences, report.groups) == ((), ("billing",))
             assert report.records > 5
+
+
+def test_the_requests_for_settings_and_offsets_do_not_grow_with_the_topics(
+    seoul, link, monkeypatch
+):
+    asked, exchange = Counter(), sending._exchange_checked
+
+    def counting(client, api, requests):
+        asked[api.name] += 1
+        return exchange(client, api, requests)
+
+    for number in range(30):
+        seoul.create_topic(f"t{number}").write(["tea"])
+        seoul.group(f"g{number}").reset(f"t{number}", to="latest")
+    link.wait_until_in_sync()
+    monkeypatch.setattr(sending, "_exchange_checked", counting)
+    report = link.verify()
+    assert (report.differences, report.records, len(report.groups)) == ((), 30, 30)
+    assert all(0 < asked[name] < 30 for name in ("DescribeConfigs", "OffsetFetch", "ListOffsets"))
 
 
 def test_a_paused_link_differs_in_everything(run, seoul, tokyo, link):
