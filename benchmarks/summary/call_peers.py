@@ -97,6 +97,17 @@ def read_protobuf(given: Given) -> list[Any]:
     return _decode(given, given.protobuf.name, protobuf.ProtobufDeserializer(Field))
 
 
+def copy(given: Given) -> None:
+    """Sends the keys and values of one topic to another."""
+    _produce(given, ((one.key(), one.value()) for one in _records(given, given.topic.name)))
+
+
+def dump(given: Given) -> None:
+    """Saves the values in a file, without offsets, checksums or a sync."""
+    with given.output.open("wb") as file:
+        file.writelines(one.value() for one in _records(given, given.topic.name))
+
+
 def poll(given: Given) -> list[Any]:
     """Handles one record at a time, and joins no group."""
     values: list[Any] = []

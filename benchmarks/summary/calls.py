@@ -24,7 +24,8 @@ from benchmarks.summary import call_peers as peers
 from benchmarks.summary.call_inputs import AVRO, Given
 from benchmarks.summary.objects import AIOKAFKA, CONFLUENT
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
-from pabal import explore
+from pabal import backup, explore
+from pabal.connect import CsvSink, JsonLinesSource, Worker
 from pabal.schemas import AvroSerializer, ProtobufSerializer
 
 PYTHON, ASYNCIO, SHELL, KCAT = "Python", "asyncio", "shell", "kcat"
@@ -147,6 +148,26 @@ def _echo_each_line(given: Given) -> Path:
     return given.run("xargs", "-n", 1, "echo", stdin=given.json_lines)
 
 
+def _back_up(given: Given) -> None:
+    given.shell("backup", given.output.with_name("backups"), "--topics", given.topic.name)
+
+
+def _connect(given: Given, connector: Any, **options: Any) -> None:
+    with Worker(given.address) as worker:
+        worker.create(given.group, connector, **options)
+        worker.wait_until_caught_up()
+        assert worker.status(given.group).records == given.count
+        worker.delete(given.group)
+
+
+def _connect_source(given: Given) -> None:
+    _connect(given, JsonLinesSource(given.json_lines, given.target.name, settle_seconds=0))
+
+
+def _connect_sink(given: Given) -> None:
+    _connect(given, CsvSink(given.output, batch_seconds=0), topics=[given.topic.name])
+
+
 def _lag(given: Given) -> int:
     return given.cluster.group(given.late_group).lag
 
@@ -201,6 +222,17 @@ CALLS = (
     _queue(PYTHON, _run("queue"), CONFLUENT, peers.work, 100_000),
     _queue(ASYNCIO, _run_in_asyncio("queue"), CONFLUENT, peers.work, 100_000),
     _queue(SHELL, _work_in_the_shell, "xargs", _echo_each_line, 300, 10),
+
+    Call("wait for records", PYTHON, lambda g: g.topic.wait_for(g.count),
+         CONFLUENT, peers.read, 100_000),
+    Call("copy a topic", PYTHON, _write(lambda g: g.topic), CONFLUENT, peers.copy, 100_000),
+    _uncounted("back up", PYTHON, lambda g: backup(g.address, g.output, topics=g.topic.name),
+               CONFLUENT, peers.dump, 200_000),
+    _uncounted("back up", SHELL, _back_up, KCAT, _kcat(), 1_000_000),
+    _uncounted("source of JSON lines", PYTHON, _connect_source,
+               "`write`", _write(lambda g: g.json_lines), 30_000),
+    _uncounted("sink of CSV", PYTHON, _connect_sink,
+               "`to_csv`", lambda g: g.topic.to_csv(f"{g.output}.csv"), 30_000),
 
     _keys("spread", lambda g: explore.spread(g.keys, 12)),
     _keys("add partitions", lambda g: explore.add_partitions(g.keys, 12, 16)),
