@@ -1,5 +1,5 @@
 """Stream processing beside Kafka Streams, Quix Streams and Bytewax.
 
-docs/reference/streams-performance.md describes the method. The programs that are measured are in
+benchmarks/RESULTS.md describes the method. The programs that are measured are in
 ``applications``; each runs in a process of its own.
 """

@@ -147,9 +147,7 @@ def test_the_readme_quotes_the_measured_figures() -> None:
     cost, latency = map(float, re.findall(r"([\d.]+) times", headline))
     assert figures(readme, "times") == {f"{cost:.1f} times"}
     assert "latency is about half" in readme and 0.4 < latency < 0.6
-    start = re.findall(
-        r"^\| start until.*", read_page("reference/feature-performance"), re.MULTILINE
-    )
+    start = re.findall(r"^\| start until.*", read_page("reference/performance"), re.MULTILINE)
     assert figures(readme, "m?s") == figures(start[0], "m?s")
 
 
