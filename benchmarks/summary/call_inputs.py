@@ -40,6 +40,7 @@ class Given:
         self.address = f"127.0.0.1:{self.server.port}"
         self.cluster = stack.enter_context(pabal.Cluster.connect(self.address))
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.callback(vars(self).pop, "confluent_admin", None)  # It ends with its last reference.
 
     def renew(self) -> None:
         """Gives the next call a topic, a group and a path that nothing has used."""
@@ -56,7 +57,7 @@ class Given:
     @cached_property
     def confluent_admin(self) -> AdminClient:
         """A client that stays connected, as `cluster` does."""
-        return AdminClient({"bootstrap.servers": self.address, "log_level": 3})
+        return AdminClient({"bootstrap.servers": self.address})
 
     @cached_property
     def frame(self) -> polars.DataFrame:
