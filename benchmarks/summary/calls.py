@@ -277,10 +277,10 @@ def _once(call: Call, work: Work, given: Given) -> Run:
 
 def sides(call: Call, stage: Stage, count: int) -> Sides:
     """The processor time includes that of the broker and of commands."""
-    given = Given(stage.row, count)
+    given, seconds = Given(stage.row, count), min(RUN_SECONDS, stage.options.seconds or RUN_SECONDS)
 
     def measure(work: Work) -> Run:
-        end, runs = time.monotonic() + RUN_SECONDS, []
+        end, runs = time.monotonic() + seconds, []
         while not runs or time.monotonic() < end:
             runs.append(_once(call, work, given))
         return sorted(runs, key=lambda run: run.rate)[len(runs) // 2]

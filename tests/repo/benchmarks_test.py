@@ -63,7 +63,7 @@ def test_the_calls_are_measured_and_replace_only_their_section(tmp_path: Path, i
     page = Path(shutil.copy(ROOT / "docs/reference/performance.md", tmp_path))
     before = page.read_text(encoding="utf-8")
     options = ("--no-kafka", "--runs=1", "--records=7", "--output", tmp_path, "--page", page)
-    run_benchmarks("summary", f"--cell={interface}, small", "--resume", *options)
+    run_benchmarks("summary", f"--cell={interface}, small", "--seconds=0.001", "--resume", *options)
 
     start, calls, end = re.split("## Calls|## Where pabal is not ahead", page.read_text("utf-8"))
     assert before.startswith(start)
