@@ -6,6 +6,7 @@ import io
 import json
 import os
 import pty
+import re
 import subprocess
 import sys
 from collections.abc import Callable
@@ -407,7 +408,7 @@ def test_progress_is_shown_on_a_terminal(
             os.close(terminal)
 
     sent = at_a_terminal("produce", pabal_topic.name, str(file), out=None)
-    assert "\r3000 records sent" in sent
+    assert re.search(r"\r\d+ records sent", sent)  # Lines are sent in batches.
     assert sent.endswith("\r3000 records\r\n")
     read = at_a_terminal("consume", pabal_topic.name, out=written)
     assert "\r3000 records read" in read

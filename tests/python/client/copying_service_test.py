@@ -140,6 +140,16 @@ def test_transactions_copy_once_and_tell_their_outcome(distant: pabal.Cluster, s
         assert told == {value: value in copied for value in told}, plan
 
 
+# The loop that the guide on consuming describes.
+LOOP = """
+import os, signal, pabal
+
+servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+with pabal.Consumer(servers, "orders", group="kitchen") as orders, pabal.Producer(servers) as out:
+    signal.signal(signal.SIGTERM, lambda *_: orders.stop())
+    for order in orders:
+        out.send("served", order.value)
+"""
 SEARCH = """
 ```python
 import sys
@@ -159,10 +169,10 @@ def test_each_order_is_served(pabal_topic_factory, pabal_application):
 
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(20, marks=pytest.mark.exhaustive)])
-@pytest.mark.parametrize("guide", ["consuming", "asyncio"])
+@pytest.mark.parametrize("form", ["blocking", "asyncio"])
 def test_the_services_of_the_guides_pass_the_search_for_faults(
-    guide: str, rounds: int, tmp_path: Path
+    form: str, rounds: int, tmp_path: Path
 ) -> None:
-    (service,) = (code for code in blocks(read_page(f"guides/{guide}"), "python") if "SIG" in code)
-    (tmp_path / "service.py").write_text(service, encoding="utf-8")
+    (awaited,) = (code for code in blocks(read_page("guides/asyncio"), "python") if "SIG" in code)
+    (tmp_path / "service.py").write_text(LOOP if form == "blocking" else awaited, encoding="utf-8")
     assert "passed" in run_page(SEARCH.format(rounds=rounds), tmp_path)

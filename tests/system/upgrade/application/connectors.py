@@ -6,6 +6,7 @@ They stand for a user's setup: later releases have to run them as they are.
 from __future__ import annotations
 
 import sqlite3
+import sys
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -39,8 +40,9 @@ ALONE: dict[str, dict[str, Any]] = {
 }
 # From format 3 on, there is also this one, whose file has two rows.
 PRICES = {"class": "csv", "path": "prices.csv", "topic": "prices", "key": ["item"]}
+HERE = "upgrade.application.connectors"  # The name of this module in the samples.
+sys.modules[HERE] = sys.modules[__name__]
 # The workers of the group "hall" find these in their topic. The second one is paused.
-HERE = "system.upgrade.application.connectors"
 SHARED: dict[str, dict[str, Any]] = {
     "greeter": {"class": f"{HERE}:Guests", "topic": "greetings", "transforms": [f"{HERE}:greet"]},
     "usher": {"class": f"{HERE}:Guests", "topic": "seats"},
