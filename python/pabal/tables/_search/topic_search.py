@@ -26,6 +26,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
 from pabal._base.real_time import monotonic
+from pabal._base.sizes import bytes_in
 from pabal._client.settings import AdminSettings
 from pabal._protocol.positions import Bound, Position, bounds, moment, times_between
 from pabal._protocol.records import Record
@@ -84,8 +85,8 @@ class Search:
         The second also finds the records of aborted and open transactions.
     registry : str or RegistryClient, optional
         The schema registry, to filter by the fields of Avro, Protobuf and JSON Schema.
-    max_bytes : int or None
-        The search stops when its records have this size.
+    max_bytes : int, str or None
+        The search stops when its records have this size, such as ``"1GiB"``.
     timeout : str, timedelta or float
         How long to wait for a partition before it is reported as a problem, in seconds.
     **settings
@@ -131,7 +132,7 @@ class Search:
         unwrap: bool = False,
         isolation_level: IsolationLevel = "read_committed",
         registry: str | RegistryClient | None = None,
-        max_bytes: int | None = 256 << 20,
+        max_bytes: int | str | None = 256 << 20,
         timeout: Duration = 10.0,
         **settings: Unpack[AdminSettings],
     ) -> None:
@@ -157,9 +158,10 @@ class Search:
         if partitions is not None:
             given = items(partitions, "partitions")
             self._chosen = {whole(one, "a partition's number", 0, INT32) for one in given}
+        size = bytes_in(max_bytes) or max_bytes if isinstance(max_bytes, str) else max_bytes
         self._room = Room(
             math.inf if limit is None else whole(limit, "limit", 1),
-            math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
+            math.inf if size is None else whole(size, "max_bytes", 1),
         )
         condition = None if isinstance(where, RecordTest) else where
         if key is None:

@@ -80,6 +80,7 @@ def test_large_records_stop_at_the_size_limit(shelf):
     assert (len(found), found.report.ending) == (10, "max_bytes")
     assert found.report.read_count <= 48
     assert len(newest(shelf.servers, shelf.topic, 5, max_bytes=1)) == 1
+    assert len(newest(shelf.servers, shelf.topic, 10_000, max_bytes="1MB")) == 10
 
 
 def test_an_empty_topic_is_complete_and_a_missing_one_is_not_created(any_shelf):
