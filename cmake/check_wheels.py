@@ -19,7 +19,7 @@ from commit import commit_of
 from pythons import VERSIONS, from_conda_forge
 
 ROOT = Path(__file__).parent.parent
-PLUGIN_TESTS = ROOT / "tests" / "python/testing" / "pytest_plugin_test.py"
+PLUGIN_TESTS = ROOT / "tests" / "python" / "testing" / "pytest_plugin_test.py"
 PLUGIN_TESTS_NEED = ("aiokafka", "pytest-asyncio", "pytest-timeout", "pytest-xdist")
 
 

@@ -60,7 +60,7 @@ def test_plan_run_and_reset(run: Run, topics: Topics, tmp_path: Path) -> None:
     assert run(f"reset {LEDGER}") == "ledger has nothing to reset\n"
 
     state = f"-X state.dir={tmp_path}"
-    run(f"run streams.live_programs:ledger --until end {state}")
+    run(f"run python.streams.live_programs:ledger --until end {state}")
     assert len(topics.values("copies")) == 5
     assert "sums      kept" in run(f"plan {LEDGER}")
     refusal = run(f"plan {PROGRAMS}:retyped", 1)

@@ -178,7 +178,7 @@ def test_the_default_folder_belongs_to_the_cluster(
     assert running.state_dir.is_relative_to(cluster.data_dir)
     # The interpreter's exit stops instances that are still running.
     script = (
-        "from streams.live_programs import *; import sys\n"
+        "from python.streams.live_programs import *; import sys\n"
         "print(ledger.start(sys.argv[1]).state_dir, flush=True); sys.stdin.read()"
     )
     options: Any = {

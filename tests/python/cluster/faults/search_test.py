@@ -33,7 +33,7 @@ def publish(cluster, topic, idempotent=False):
 @pytest.fixture(scope="module", autouse=True)
 def imported():
     """Pytester forgets the modules that a run imports, so each run would import these again."""
-    own = ["cluster.autopsy", "fixtures.baseline", "admin", "consumer", "producer"]
+    own = ["cluster._autopsy", "_testing.baseline", "admin._admin", "_client.producing.producer"]
     for name in ("aiokafka", "confluent_kafka", *(f"pabal.{one}" for one in own)):
         importlib.import_module(name)
 

@@ -41,7 +41,8 @@ ELECTION = "error='NotLeaderOrFollower').end_after"
 @pytest.fixture
 def search(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> Search:
     """Runs a test with the first mishap that has some words, and repeats its failure only once."""
-    for name in ("cluster.autopsy", "fixtures.baseline", "fixtures.applications", "producer"):
+    testing = ("_testing.baseline", "_testing.applications")
+    for name in ("cluster._autopsy", *testing, "_client.producing.producer"):
         importlib.import_module(f"pabal.{name}")  # Pytester forgets what a run imports.
     every = scenarios.mishaps_of
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
