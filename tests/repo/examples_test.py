@@ -31,11 +31,11 @@ def test_the_shop_works_with_every_client() -> None:
 def test_the_sink_goes_on_from_the_offsets_in_its_target(tmp_path: Path) -> None:
     journal = runpy.run_path(str(DOCS / "examples" / "exactly_once_sink.py"))["Journal"]
     with pabal.Cluster() as cluster, cluster.producer() as producer:
-        # The second connector has no committed offsets: only the target knows the first record.
-        for name in ("tea", "coffee"):
-            producer.send("orders", name).result()
+        for item in ("tea", "coffee"):
+            producer.send("orders", item).result()
             with cluster.worker() as worker:
-                worker.create(name, journal(str(tmp_path / "db")), topics=["orders"])
+                worker.create("journal", journal(str(tmp_path / "db")), topics=["orders"])
                 worker.wait_until_caught_up(retries=0)
+            cluster.group("connect-journal").delete()  # Only the target knows the first record.
     with closing(sqlite3.connect(tmp_path / "db")) as db:
         assert db.execute("select * from journal").fetchall() == [(b"tea",), (b"coffee",)]
