@@ -10,6 +10,8 @@ namespace pabal::metadata {
 std::optional<Subnet> Subnet::parse(std::string_view text) {
     const std::size_t slash = text.find('/');
     if (slash == text.npos) return std::nullopt;
+    // Kafka refuses an IPv4 subnet in the notation of IPv6, such as ::ffff:127.0.0.0/104.
+    if (text.find(':') != text.npos && text.find('.') != text.npos) return std::nullopt;
     Subnet subnet{parse_ip_address(text.substr(0, slash))};
     const char* end = text.data() + text.size();
     const auto [rest, error] = std::from_chars(text.data() + slash + 1, end, subnet.prefix_bits);
