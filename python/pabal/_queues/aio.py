@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from pabal._base.arguments import GroupName, TopicName, either
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
-from pabal._client.aio import AsyncClient
+from pabal._client.async_client import AsyncClient
 from pabal._client.loop_driver import in_thread
 from pabal._client.running.work import check_run
 from pabal._host import ending

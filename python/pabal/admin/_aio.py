@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from pabal._base.display import without_examples
 from pabal._base.local_clusters import Address
-from pabal._client.aio import AsyncClient
+from pabal._client.async_client import AsyncClient
 from pabal._client.running.loop_calls import LoopCalls, patience_after
 from pabal.admin import _admin as blocking_admin
 

@@ -15,7 +15,7 @@ from pabal._base.arguments import TopicName, either, named
 from pabal._base.display import without_examples
 from pabal._base.duration import Duration
 from pabal._base.local_clusters import Address
-from pabal._client.aio import AsyncClient, direct
+from pabal._client.async_client import AsyncClient, direct
 from pabal._client.consuming import consumer as blocking_consumer
 from pabal._client.consuming import consumer_calls as calls
 from pabal._client.consuming.holders import Holder

@@ -15,7 +15,7 @@ from pabal._base.display import without_examples
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
 from pabal._base.real_time import is_true_by, monotonic, time_until
-from pabal._client.aio import AsyncClient, direct
+from pabal._client.async_client import AsyncClient, direct
 from pabal._client.consuming.aio import Consumer
 from pabal._client.interruptions import keeping_ctrl_c
 from pabal._client.loop_driver import in_thread, outlast
