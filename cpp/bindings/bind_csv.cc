@@ -81,7 +81,8 @@ std::optional<py::list> json_members(const py::list& objects,
     py::list results;
     std::string json;
     for (const py::handle object : objects) {
-        const std::string_view text(py::reinterpret_borrow<py::bytes>(object));
+        const auto bytes = py::reinterpret_borrow<py::bytes>(object);
+        const std::string_view text(bytes);
         std::string_view value;
         json.clear();
         for (const std::string& label : labels) {
