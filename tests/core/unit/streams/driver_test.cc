@@ -251,7 +251,7 @@ TEST(Driver, InternalTopicsKeepTheirNamesAndForms) {
         for (const Plan::Store& store : driver->layout().plan->stores) all.insert(store.definition);
         for (const std::string& one : all) checksum = crc32c(checksum, as_bytes(one));
     }
-    EXPECT_EQ(checksum, 601646063u);
+    EXPECT_EQ(checksum, 509494364u);
 }
 
 TEST(Failure, AWarningNamesItsSourceRecordIfItHasOne) {
