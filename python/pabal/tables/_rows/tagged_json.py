@@ -164,7 +164,8 @@ class _Writer:
     def _flat_objects(self, items: Any, place: Place) -> list[Any] | None:
         """Write mutable objects of one class with plain fields without a call for each of them."""
         first = next(iter(items))
-        layout = _layout(cls := type(first)) if hasattr(first, "__dict__") else None
+        cls: Any = type(first)
+        layout = _layout(cls) if hasattr(first, "__dict__") else None
         if not layout or layout.is_frozen or layout.has_others or self._shared:
             return None
         met = dict(zip(map(id, items), items, strict=True))
