@@ -14,11 +14,11 @@ SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 1}
 
 
 def files_with_the_secret(broker):
-    found = []
-    for path in broker.directory.rglob("*"):
-        with contextlib.suppress(FileNotFoundError, IsADirectoryError):
-            found += [path.name] if SECRET in path.read_bytes() else []
-    return found
+    while True:
+        # If the broker renames or removes a folder meanwhile, the listing starts again.
+        with contextlib.suppress(FileNotFoundError):
+            paths = list(broker.directory.rglob("*"))
+            return [one.name for one in paths if not one.is_dir() and SECRET in one.read_bytes()]
 
 
 def create(cluster, *brokers, values=(SECRET,)):
