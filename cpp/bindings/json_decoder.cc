@@ -205,6 +205,11 @@ void bind_json(py::module_& module) {
         "with_json_shortcut",
         [](const py::object& parse) { return owned(PyCFunction_New(&decode, parse.ptr())); },
         "Returns a faster twin of a function that parses its first argument as `json.loads` does.");
+    module.def("decoded_json", [](std::string_view text, py::handle exact_number) -> py::object {
+        py::object document = decoded_json(text, exact_number);
+        if (!document) return py::none();
+        return document;
+    });
 }
 
 }  // namespace pabal::bindings
