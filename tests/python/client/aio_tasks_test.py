@@ -126,6 +126,73 @@ async def test_a_task_does_not_finish_the_record_of_another(
     assert committed(cluster, topic) == 3
 
 
+@pytest.mark.parametrize("method", ["poll", "poll_arrow"])
+@pytest.mark.parametrize("ending", ["close", "cancel", "raise", "return"])
+async def test_a_poll_does_not_finish_the_records_of_another_task(
+    cluster: pabal.Cluster, topic: str, method: str, ending: str
+) -> None:
+    is_working, may_end = asyncio.Event(), asyncio.Event()
+
+    async def work() -> None:
+        await getattr(consumer, method)(PATIENCE, limit=1)
+        is_working.set()
+        await may_end.wait()
+        if ending == "raise":
+            raise ConnectionError
+
+    async with cluster.aio.consumer(topic, group=topic) as consumer:
+        await consumer.poll(PATIENCE, limit=3)
+        working = asyncio.create_task(work())
+        await is_working.wait()
+        for offset in (4, 5):
+            assert (await consumer.poll(PATIENCE, limit=1))[0].offset == offset
+        if ending != "close":
+            working.cancel() if ending == "cancel" else may_end.set()
+            await asyncio.gather(working, return_exceptions=True)
+    working.cancel()
+    assert committed(cluster, topic) == (6 if ending == "return" else 3)
+
+
+async def test_a_task_gets_the_batch_that_has_failed_in_another(
+    cluster: pabal.Cluster, topic: str
+) -> None:
+    has_failed = asyncio.Event()
+
+    async def work() -> None:
+        with suppress(ConnectionError):
+            for _ in await consumer.poll(PATIENCE, limit=2):
+                raise ConnectionError
+        has_failed.set()
+        await asyncio.Event().wait()
+
+    async with cluster.aio.consumer(topic, group=topic) as consumer:
+        working = asyncio.create_task(work())
+        await has_failed.wait()
+        assert (await consumer.poll(PATIENCE))[0].offset == 0
+    working.cancel()
+
+
+@pytest.mark.parametrize("heir", ["poll", "loop", "run"])
+async def test_a_task_goes_on_from_the_poll_of_the_task_that_started_it(
+    cluster: pabal.Cluster, topic: str, heir: str
+) -> None:
+    async def go_on() -> None:
+        if heir == "run":
+            await consumer.run(lambda _: None)
+        while heir == "poll":
+            await consumer.poll(0.01)
+        async for _ in consumer:
+            pass
+
+    async with cluster.aio.consumer(topic, group=topic, auto_commit_interval_ms=10) as consumer:
+        await consumer.poll(PATIENCE, limit=1)
+        working = asyncio.create_task(go_on())
+        await cluster.group(topic).aio.wait_until_committed()
+        working.cancel()
+        await asyncio.wait([working])
+    assert committed(cluster, topic) == 10
+
+
 async def test_repeated_cancellations_let_a_block_end(cluster: pabal.Cluster, topic: str) -> None:
     target = cluster.create_topic(fresh())
     consumer = cluster.aio.consumer(topic, group=topic, since="earliest")

@@ -8,6 +8,7 @@ import inspect
 import re
 import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable
+from contextvars import ContextVar
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 
@@ -19,7 +20,7 @@ from pabal._client.async_client import AsyncClient, direct
 from pabal._client.consuming import consumer as blocking_consumer
 from pabal._client.consuming import consumer_calls as calls
 from pabal._client.consuming.holders import Holder
-from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END
+from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END, Batch
 from pabal._client.consuming.ranges import RangeReader, Ranges
 from pabal._client.loop_driver import LoopDriver, TaskWorker
 from pabal._client.running.order import Order
@@ -134,6 +135,9 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
         self._poller = blocking_consumer.poller_of(self._blocking)
         self._runs = blocking_consumer.runs_of(self._blocking)
         self._driver = LoopDriver(self._poller.core)
+        # Keeps the holder of a task's last poll alive, so that no other task finishes its records.
+        # A task that this one starts inherits the list, and can ask for more in its place.
+        self._last_poll: ContextVar[list[Holder]] = ContextVar("pabal_last_poll")
         self._poller.commits.offer_sends()
         deserializers = config.get("key_deserializer"), config.get("value_deserializer")
         self._poller.defers_lookups = any(map(callable, deserializers))
@@ -163,14 +167,20 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
         self, timeout: Duration = 0.0, max_records: int | None = None, *, limit: int | None = None
     ) -> list[Record]:
         """Return the next records, or an empty list if none arrive in time."""
-        poller, caller = self._poller, TaskWorker.current()
         most = max_records if limit is None else either(limit=limit, max_records=max_records)
-        return await self._take(poller.poll(poller.take_records, timeout, most, caller))
+        return await self._poll(self._poller.take_records, timeout, most)
 
     async def poll_arrow(self, timeout: Duration = 0.0, limit: int = ARROW_RECORDS) -> ArrowBatch:
         """Return the next records as an Arrow record batch."""
-        poller, caller = self._poller, TaskWorker.current()
-        return await self._take(poller.poll(poller.take_arrow, timeout, limit, caller))
+        return await self._poll(self._poller.take_arrow, timeout, limit)
+
+    async def _poll(
+        self, take: Callable[[int, Holder], Batch], timeout: Duration, most: int | None
+    ) -> Batch:
+        holder, caller = Holder(), TaskWorker.current()
+        got = await self._take(self._poller.poll(take, timeout, most, caller, holder))
+        self._last_poll.set([holder])
+        return got
 
     def read(
         self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0
@@ -254,6 +264,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
             until_empty=until_empty,
         )
         await self._begin()
+        self._last_poll.get([]).clear()
         await self._runs.run_in(self._loop, plan, TaskWorker.current())
 
     def __aiter__(self) -> AsyncIterator[Record]:
@@ -273,6 +284,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
     async def _take(self, steps: Steps[T]) -> T:
         await self._begin()
         await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
+        self._last_poll.get([]).clear()
         return await self._driver.run(steps)
 
     seek = _stepped(blocking_consumer.Consumer.seek, calls.seek)

@@ -2,9 +2,9 @@
 
 An automatic commit may cover only finished records. A record counts as finished once the code that
 got it asks for more, unless an exception has ended its loop. That code is its *holder*. Each loop
-and each read is a holder of its own, so that several can share a consumer. All polls share one
-holder. The core keeps the first unfinished offsets of each holder. This module knows which thread
-or task, the *worker*, runs each holder.
+and each read is a holder of its own, so that several can share a consumer. So is each poll in
+asyncio, while all blocking polls share one holder. The core keeps the first unfinished offsets of
+each holder. This module knows which thread or task, the *worker*, runs each holder.
 
 No commit passes an unfinished record, so a holder that is forgotten here would block the commits of
 its partitions. A step that fails in the core, as in a deserializer, leaves its holder without
@@ -85,6 +85,7 @@ class Holder:
         # which calls `Holders.note`, instead of directly from the core.
         self.is_noted = False
         self.watch = LoopWatch()
+        self.polled: PolledRecords | None = None  # Until `Holders.note` takes it over.
 
 
 POLLS = Holder()
@@ -96,6 +97,7 @@ class _Work(NamedTuple):
     holder: weakref.ref[Holder]
     worker: Worker
     watch: LoopWatch
+    polled: PolledRecords | None = None  # That of `POLLS` is `Holders.polled`, which the core sets.
 
 
 class Holders:
@@ -117,11 +119,11 @@ class Holders:
         self.has_exception = False  # An exception is propagating while the consumer closes.
         self.signals: SignalMark | None = None  # When the last records were handed out.
 
-    def watched(self, records: list[_core.Record]) -> list[_core.Record]:
+    def watched(self, records: list[_core.Record], holder: Holder) -> list[_core.Record]:
         """Return the records of a poll, in a list that tells `end` which were never seen."""
         if not (records and self._repeats_failed_work):
             return records
-        polled = self.polled = PolledRecords(records)
+        polled = (self if holder is POLLS else holder).polled = PolledRecords(records)
         return polled
 
     def watched_loop(
@@ -142,8 +144,10 @@ class Holders:
         """Note the holder and the worker that have just got records."""
         self._permit.revoke()
         self.mark_signals()
-        self._working[holder.number] = _Work(weakref.ref(holder), worker, holder.watch)
-        holder.is_noted = True
+        self._working[holder.number] = _Work(
+            weakref.ref(holder), worker, holder.watch, holder.polled
+        )
+        holder.is_noted, holder.polled = True, None
 
     def mark_signals(self) -> None:
         """Start counting signals anew, since earlier ones cannot have interrupted these records."""
@@ -212,21 +216,24 @@ class Holders:
         """Finish the records of the worker that closes the consumer, and of those that are done."""
         if self.signals and self.signals.was_interrupted():
             caller = None
-        for number, (_, worker, _) in tuple(self._working.items()) if caller else ():
+        for number, (_, worker, *_) in tuple(self._working.items()) if caller else ():
             is_polled, watch = number == POLLS.number, self._watch_of(number)
             if self._repeats_failed_work and (watch.has_failed or watch.is_in_doubt):
                 self._is_repeat_expected |= watch.has_failed
                 continue
             is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
             if worker.has_succeeded() or (is_callers and not worker.has_failed()):
-                self._core.finish(number, self._unseen() if is_polled else {})
+                self._core.finish(number, self._unseen(self._polled_by(number)))
         if self._repeats_failed_work and not self._is_repeat_expected:
             self._report_repeats()
 
     def _watch_of(self, number: int) -> LoopWatch:
-        if number == POLLS.number and self.polled is not None and self.polled.may_have_failed:
-            return self.polled.watch
+        if (polled := self._polled_by(number)) is not None and polled.may_have_failed:
+            return polled.watch
         return self._working.get(number, POLLS).watch  # Another thread may have removed it.
+
+    def _polled_by(self, number: int) -> PolledRecords | None:
+        return self.polled if number == POLLS.number else self._working.get(number, POLLS).polled
 
     def _was_handed_over(self, poller: Worker) -> bool:
         """Whether another thread has polled for this one, as with `asyncio.to_thread`."""
@@ -249,11 +256,11 @@ class Holders:
             if row.offset < positions.get(row.partition, row.offset)
         }
 
-    def _unseen(self) -> dict[tuple[str, int], int]:
+    def _unseen(self, polled: PolledRecords | None) -> dict[tuple[str, int], int]:
         """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
         passed = {row.partition: row.offset for row in finished(self._core)}
         firsts: dict[tuple[str, int], int] = {}
-        for record in self.polled.unseen() if self.polled else ():
+        for record in polled.unseen() if polled else ():
             partition = record.topic, record.partition
             if record.offset >= passed.get(partition, 0):
                 firsts[partition] = min(record.offset, firsts.get(partition, record.offset))

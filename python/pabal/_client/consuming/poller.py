@@ -112,15 +112,15 @@ class Poller:
         self._rebalance_error: Exception | None = None
         self.has_ended = False
 
-    def take_records(self, most: int) -> list[Record]:
+    def take_records(self, most: int, holder: Holder = POLLS) -> list[Record]:
         """Return the fetched records for a poll."""
-        return self.holders.watched(self.core.poll(most, POLLS.number, True))
+        return self.holders.watched(self.core.poll(most, holder.number, True), holder)
 
-    def take_arrow(self, most: int) -> ArrowBatch:
+    def take_arrow(self, most: int, holder: Holder) -> ArrowBatch:
         """Return them as an Arrow batch."""
-        return self.core.poll_arrow(most, POLLS.number)
+        return self.core.poll_arrow(most, holder.number)
 
-    def take_list(self, most: int) -> RecordList:
+    def take_list(self, most: int, _: Holder) -> RecordList:
         """Return them without a Python object for each. The consumer has no group."""
         records = RecordList()
         for *_, run in self.core.sift(0, most, RecordSieve()):
@@ -132,16 +132,21 @@ class Poller:
         return self.core.step(holder.number)
 
     def poll(
-        self, take: Callable[[int], Batch], timeout: Duration, most: int | None, caller: Worker
+        self,
+        take: Callable[[int, Holder], Batch],
+        timeout: Duration,
+        most: int | None,
+        caller: Worker,
+        holder: Holder = POLLS,
     ) -> Steps[Batch]:
         """Carry out `Consumer.poll`, with `take_records`, `take_arrow` or `take_list`."""
         limit = seconds(timeout, "timeout")
         most = self.max_poll_records if most is None else whole(most, "limit or max_records", 1)
-        self.ask_for_more(POLLS, caller)
+        self.ask_for_more(holder, caller)
         self.end_read()
-        if got := (yield from self.await_records(partial(take, most), limit)):
-            self._note(POLLS, caller)
-        elif self.read is None and self.taker is None:
+        if got := (yield from self.await_records(partial(take, most, holder), limit)):
+            self._note(holder, caller)
+        elif holder is POLLS and self.read is None and self.taker is None:
             self.holders.expect_poll(caller)
         return got
 
