@@ -242,7 +242,8 @@ def display_link(url: str) -> bool:
     if not is_in_kernel():
         return False
     link = tag("a", "Open the console", href=url, target="_blank", rel="noopener")
-    html = html_of(tag("p", link, " (works once; on JupyterHub it needs jupyter-server-proxy)"))
+    note = " (works once, within two minutes; on JupyterHub it needs jupyter-server-proxy)"
+    html = html_of(tag("p", link, note))
     library("IPython.display", "ipython").display({"text/html": html}, raw=True)
     return True
 

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import hmac
 import logging
+import math
 import secrets
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from pabal._base.arguments import items
+from pabal._base.real_time import monotonic
 from pabal._console.assets import static_file, style_sheet
 from pabal._console.page_request import Screen
 from pabal._console.site import Site
@@ -36,6 +38,7 @@ _HEADERS = {
     "Cache-Control": "no-store",
     "Referrer-Policy": "no-referrer",
 }
+_CODE_SECONDS = 120.0  # Enough for a browser to start, and over before a saved notebook is shared.
 
 _log = logging.getLogger("pabal.console")
 
@@ -48,7 +51,7 @@ class Server:
     ) -> None:
         self._site = site
         self._token = secrets.token_urlsafe(24)
-        self._codes: set[str] = set()
+        self._codes: dict[str, float] = {}  # With the time at which each expires.
         files = {
             "/": (static_file("index.html"), "text/html"),
             "/browser.js": (static_file("browser.js"), "text/javascript"),
@@ -86,9 +89,9 @@ class Server:
             )
 
     def url_for_one_use(self) -> str:
-        """Return an address that may stand in a command line, which other users can read."""
+        """Return an address that may stand in a command line or in a notebook that is shared."""
         code = secrets.token_urlsafe(24)
-        self._codes.add(code)
+        self._codes[code] = monotonic() + _CODE_SECONDS
         return f"{self._start}#code={code}"
 
     def close(self) -> None:
@@ -96,10 +99,8 @@ class Server:
         self._http.close()
 
     def _redeem(self, request: Request) -> dict[str, str]:
-        try:
-            self._codes.remove(_text(request.json(), "code"))
-        except KeyError:
-            raise HttpError(403, "this address was for one use; open the console's url") from None
+        if monotonic() > self._codes.pop(_text(request.json(), "code"), -math.inf):
+            raise HttpError(403, "this link was used or has expired; call open() for a new one")
         return {"token": self._token}
 
     def _page(self, request: Request) -> dict[str, Any]:

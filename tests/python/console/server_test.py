@@ -6,6 +6,7 @@ import logging
 import subprocess
 import sys
 import threading
+import time
 import traceback
 import urllib.error
 import urllib.request
@@ -74,6 +75,18 @@ def test_the_browser_is_opened_with_a_code_for_one_use(cluster, monkeypatch):
     code = {"code": opened[0].partition("#code=")[2]}
     assert json.loads(ask(console, "/token", code)[1]) == {"token": token}
     assert ask(console, "/token", code)[0] == 403
+
+
+def test_a_link_that_nobody_has_followed_expires(cluster, monkeypatch):
+    opened = []
+    monkeypatch.setattr("pabal._console.console.open_in_browser", opened.append)
+    console = cluster.console()
+    console.open()
+    later = time.monotonic() + 121
+    monkeypatch.setattr("pabal._console.server.monotonic", lambda: later)
+    status, text, _ = ask(console, "/token", {"code": opened[0].partition("#code=")[2]})
+    assert status == 403
+    assert "open()" in json.loads(text)["message"]
 
 
 def test_another_site_may_link_to_the_start_page_and_nothing_else(cluster):
