@@ -88,11 +88,13 @@ class Sieve:
         self._rewrites: list[Rewrite] = []
         self._returns_stored = False
         self._words: list[Word] = []
+        self._optional: set[str | bytes] = set()  # The fields that are compared with None.
         if where is None:
             return
         condition = condition_of(where)
         terms = list(walk(condition))
         self._words = [term for term in terms if isinstance(term, Word)]
+        self._optional = {one._arguments[0]._value for one in terms if one._function == "is_null"}
         from pabal.tables._rows.registry_formats import PARTS  # They load the formats.
         from pabal.tables._search.declarations import HEADERS, Declarations
         from pabal.tables._search.decoding import decoder_for
@@ -217,6 +219,8 @@ class Sieve:
         for kind, name, known in self._unseen():
             lack = f"no record that was read has the {kind} {name!r}"
             others = {*known, *(_POSITIONS if kind == "field" else ())} - {name}
+            if name.encode() in self._optional:  # A list `errors` says nothing about `error`.
+                others -= {f"{name}s", name.removesuffix("s")}
             if meant := meant_name(name, others):
                 raise FilterError(
                     f"{lack}; did you mean {meant!r}? If the name is right, pass a function of a "

@@ -10,6 +10,7 @@ import pytest
 from pabal.schemas import AvroSerializer
 from pabal.search import FilterError
 from pabal.serializers import SerializationError
+from pabal.streams import col
 from support.seed import SEED
 
 ORDERS = [
@@ -68,6 +69,17 @@ def test_a_mistake_in_a_name_is_refused(orders, reader, where, words):
 )
 def test_a_field_that_no_record_has_is_no_mistake(orders, where, count):
     assert orders.count(where) == count
+
+
+@pytest.mark.filterwarnings("ignore:.*No record that was read")
+def test_a_field_that_may_be_missing_is_not_its_plural(pabal_topic):
+    pabal_topic.write([{"errors": 0, "note": "a"}])
+    assert pabal_topic.count("error is not None") == pabal_topic.count("notes != None") == 0
+    assert pabal_topic.count("error is None or error.code == 7") == 1
+    assert pabal_topic.count(col("error").is_not_null()) == 0
+    for where in ("error > 0", "erorrs is not None"):
+        with pytest.raises(FilterError, match="did you mean 'errors'"):
+            pabal_topic.count(where)
 
 
 def test_a_lazy_frame_is_refused_and_a_search_is_incomplete(orders):
