@@ -4,6 +4,7 @@ import json
 import random
 import subprocess
 import sys
+from itertools import permutations
 
 import pandas as pd
 import polars as pl
@@ -208,6 +209,21 @@ def test_latest_refuses_versions_that_nothing_orders(wide):
     with pytest.raises(PabalError, match=r"20 keys .* same timestamp.* partition="):
         wide.read(latest=True)
     assert wide.count(latest=True, partition=0) == 20
+
+
+@pytest.mark.parametrize("partitions", list(permutations(range(4), 2)))
+def test_latest_takes_no_chance_fit_for_growth(wide, partitions):
+    for partition in partitions:
+        wide.write({"id": 1, "at": 1, "place": partition}, key="id", time="at", partition=partition)
+    with pytest.raises(PabalError, match="current row of 1 key"):
+        wide.read(latest=True)
+
+
+def test_latest_follows_the_growth_of_a_topic_with_one_key(topic):
+    for count in (2, 3, 4):
+        topic.write({"id": 1, "count": count}, key="id")
+        topic.add_partitions(count)
+    assert topic.read(latest=True).values == [{"id": 1, "count": 4}]
 
 
 def test_a_file_with_floats_of_pandas_corrects_rows_with_integer_keys(wide, tmp_path):

@@ -10,6 +10,7 @@ import pytest
 
 from pabal._base.notices import log_once
 from pabal._http.client import HttpClient
+from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 from pabal.search import Search
 from pabal.serializers import SerializationError
@@ -108,13 +109,29 @@ def test_other_records_stay_as_they_are(filled):
 @pytest.mark.parametrize(
     "value",
     [
-        "null",
         {"id": 2, "__deleted": True},
         {"id": 2, "__deleted": "true"},
         {
             "schema": {"type": "struct", "fields": [{"field": "__deleted", "type": "boolean"}]},
             "payload": {"__deleted": True},
         },
+    ],
+)
+def test_a_mark_of_an_unknown_writer_is_refused_in_a_current_row(filled, value):
+    topic = filled(value, keys=['{"id":2}'])
+    for read in (topic.read, topic.count, topic.to_polars):
+        with pytest.raises(PabalError, match=r"offset 0 of changes-0.*unwrap=True"):
+            read(latest=True)
+    assert topic.count(latest=True, unwrap=True) == 0
+    assert topic.read(latest=True, unwrap=False).values == [value]
+    topic.write([None, {"__deleted": "false"}], keys=[{"id": 2}, {"id": 3}])
+    assert topic.read(latest=True).values == [{"__deleted": "false"}]
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "null",
         {"schema": {"type": "object"}, "payload": None},
         {"schema": None, "payload": None},
         change("d") | {"source": {"app": "audit"}},

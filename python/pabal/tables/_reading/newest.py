@@ -7,9 +7,10 @@ earlier keys mean, for example by declaring their type.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress
 from functools import partial
+from itertools import chain
 
 from pabal import _core
 from pabal._base.plurals import counted
@@ -47,9 +48,8 @@ _TRUNCATED = (
 )
 
 
-def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
+def newest_records(read: Read, decoder: RowDecoder, unwrap: Unwrapper) -> _core.NewestRecords:
     """Return the core's table of the current rows."""
-    unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
     keys = _Keys(decoder, values := KeyValues())
     while True:
         newest = _core.NewestRecords(_HEADERS, keys.identifier)
@@ -77,8 +77,14 @@ def current_offsets(
     """Return the offsets of the current rows, or raise if nothing orders two versions of one."""
     places = newest.spread_keys(_SAMPLE_COUNT)
     if places and (growth := growth_in(places, partition_count())):
+        if not growth.is_certain:  # A few keys fit by chance, so their times have to agree.
+            _without_ties(newest, decoder)
         overlap = _STALE_MS if growth.is_certain else 2**62
         newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
+    return _without_ties(newest, decoder)
+
+
+def _without_ties(newest: _core.NewestRecords, decoder: RowDecoder) -> _core.OffsetSet:
     offsets, ties = newest.result()
     if ties:
         first, first_offset, second, second_offset = ties[0]
@@ -90,6 +96,17 @@ def current_offsets(
             "again, or choose one with partition="
         )
     return offsets
+
+
+def refuse_marked(current: Iterable[_core.RecordList], decoder: RowDecoder) -> None:
+    """Raise if a current row is a delete, in case it is from Debezium."""
+    for record in chain.from_iterable(map(Unwrapper(decoder.registry), current)):
+        if record.value is None:
+            raise PabalError(
+                f"latest=True cannot tell whether Debezium has deleted the row at offset "
+                f"{record.offset} of {record.topic}-{record.partition}, or whether __deleted is "
+                "your own field: pass unwrap=True to leave such rows out, or unwrap=False"
+            )
 
 
 def _refuse_keyless(record: Record, decoder: RowDecoder) -> None:

@@ -33,7 +33,7 @@ from pabal.tables._options import Condition, ReadOptions, check_options
 from pabal.tables._reading.bookmarks import Bookmark, checked_offsets
 from pabal.tables._reading.change_notices import log_altered_columns, log_limits
 from pabal.tables._reading.decoding import RowDecoder
-from pabal.tables._reading.newest import current_offsets, newest_records
+from pabal.tables._reading.newest import current_offsets, newest_records, refuse_marked
 from pabal.tables._reading.unchanged_values import History, UnchangedValues
 from pabal.tables._row import Row
 from pabal.tables._rows.unwrapping import Unwrapper
@@ -276,8 +276,12 @@ class Scan:
                 sieve.rewrite(Unwrapper(decoder.registry), returns_stored=True)
             return self._pass(sieve, None)
 
-        newest = newest_records(read, decoder)
+        unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
+        newest = newest_records(read, decoder, unwrap)
         offsets = current_offsets(newest, decoder, self._partition_count)
+        if unwrap.has_kept_marks:
+            with closing(self._pass(Sieve(), offsets)) as current:
+                refuse_marked(current, decoder)
         self._lacks_deletes = not newest.has_deletes
         if self.columns != set() or self.where is not None:
             self._restore_values(newest.histories(offsets), decoder)

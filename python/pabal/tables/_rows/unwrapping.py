@@ -84,7 +84,7 @@ class Unwrapper:
         self._note = note
         self._is_requested = is_requested
         # A bound method would form a cycle through the core, which is never collected.
-        planner = _Planner(
+        planner = self._planner = _Planner(
             self._translator, is_strict=refuse is not None, is_requested=is_requested
         )
         placeholders = list(map(to_json, PLACEHOLDERS))
@@ -95,6 +95,11 @@ class Unwrapper:
             is_requested,
             registry is not None,
         )
+
+    @property
+    def has_kept_marks(self) -> bool:
+        """Whether a record has the field `DELETED`, and may be another producer's."""
+        return self._planner.has_kept_marks
 
     def __call__(self, records: _core.RecordList) -> _core.RecordList:
         records, declined = self._core.unwrap(records)
@@ -140,7 +145,7 @@ class Unwrapper:
         except ValueError:
             return None
         if not self._is_requested:
-            if not _is_certain(record, document):
+            if not self._planner.is_certain(record, document):
                 return None
             if debezium_operation(document) == "d":  # MongoDB's old row is text, and so no row.
                 return Change(None, operation="delete")
@@ -163,13 +168,14 @@ class _Planner:
         self._translator = translator
         self._ignored = () if is_strict else (OSError, RegistryError, ImportError)
         self._failure_count = 0
+        self.has_kept_marks = False
 
     def plan(self, record: Record, part: Part, prefix: bytes) -> _Plan:
         """Return what to do with all records that have this schema and these `_HEADERS`."""
         try:
             if prefix:
                 is_envelope = has_schema(document := from_json(prefix + b"null}"))
-                if not (is_envelope and (self._is_requested or _is_certain(record, document))):
+                if not (is_envelope and (self._is_requested or self.is_certain(record, document))):
                     return _Plan(_Action.KEEP)
                 schema = document["schema"]
                 return _plan_for(schema, part, record.headers) if schema else _Plan(_Action.DECLINE)
@@ -192,9 +198,22 @@ class _Planner:
         except _MALFORMED:
             return _Plan(_Action.DECLINE)
 
+    def is_certain(self, record: Record, document: Any) -> bool:
+        """Return whether a record is certainly a change; note it if it only looks like one."""
+        if is_from_connect(document, record.headers):
+            return True
+        if _is_marked(document):
+            self.has_kept_marks = True
+        elif _looks_like_change(document):
+            log_once(
+                f"some records of {record.topic} look like Debezium's, but may be another "
+                "producer's: latest=True applies their deletes only with unwrap=True"
+            )
+        return False
+
     def _bare_plan(self, record: Record) -> _Plan:
         value = record.value or b""
-        if self._is_requested or _is_certain(record, document := from_json(value)):
+        if self._is_requested or self.is_certain(record, document := from_json(value)):
             return _plan_for({}, "value", record.headers)
         # The plan applies to all later records with these headers. If this value contains the text
         # of a mark only by chance, the next may be a real change, so Python has to look at each.
@@ -236,20 +255,14 @@ def _plan_for(schema: Schema, part: Part, headers: Headers) -> _Plan:
     return _Plan(_Action.READ_ROW, logical) if is_row else _Plan(_Action.DECLINE)
 
 
-def _is_certain(record: Record, document: object) -> bool:
-    """Return whether a record is certainly a change; log it if it only looks like one."""
-    is_certain = is_from_connect(document, record.headers)
-    if not is_certain and _looks_like_change(document):
-        log_once(
-            f"some records of {record.topic} look like Debezium's, but may be another producer's: "
-            "latest=True applies their deletes only with unwrap=True"
-        )
-    return is_certain
+def _is_marked(document: Any) -> bool:
+    if has_schema(document):
+        return DELETED in str(document["schema"])
+    return isinstance(document, dict) and DELETED in document
 
 
 def _looks_like_change(document: object) -> bool:
-    is_marked = isinstance(document, dict) and DELETED in document
-    return document is None or is_marked or is_debezium(document) or has_schema(document)
+    return document is None or _is_marked(document) or is_debezium(document) or has_schema(document)
 
 
 def debezium_operation(document: Any) -> str | None:
