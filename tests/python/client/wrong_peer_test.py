@@ -1,5 +1,8 @@
 """Advertised addresses that lead to another node or cluster, for a while or for good."""
 
+from contextlib import suppress
+from itertools import islice
+
 import pytest
 
 import pabal
@@ -132,6 +135,38 @@ def test_a_replaced_cluster_is_followed_at_once_with_a_warning(host, caplog):
     with pabal.Cluster(port=port), admin:
         assert admin.list_topics() == []
     assert f"following {host}:{port} from cluster" in caplog.text
+
+
+@pytest.mark.parametrize("group", [None, "billing"])
+@pytest.mark.parametrize("assigns", [False, True])
+def test_a_consumer_takes_no_position_along_to_a_new_cluster(group, assigns):
+    (port,) = free_ports(1)
+    with pabal.Cluster(port=port) as old:
+        old.create_topic("orders").write(["old"] * 3)
+        consumer = pabal.Consumer(f"127.0.0.1:{port}", group=group, since="earliest")
+        consumer.assign([("orders", 0)]) if assigns else consumer.subscribe("orders")
+        assert len(list(islice(consumer, 3))) == 3
+    with pabal.Cluster(port=port) as new, consumer:
+        new.create_topic("orders").write(["new"] * 5)
+        assert [record.offset for record in consumer.poll(PATIENCE, limit=1)] == [0]
+
+
+@pytest.mark.parametrize("assigns", [False, True])
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_consumer_commits_no_old_position_in_a_new_cluster(assigns, commits):
+    (port,) = free_ports(1)
+    with pabal.Cluster(port=port) as old:
+        old.create_topic("orders").write(["old"] * 3)
+        consumer = pabal.Consumer(f"127.0.0.1:{port}", group="billing")
+        consumer.assign([("orders", 0)]) if assigns else consumer.subscribe("orders")
+        assert len(list(islice(consumer, 3))) == 3
+    with pabal.Cluster(port=port) as new:
+        new.create_topic("orders").write(["new"] * 5)
+        with suppress(pabal.errors.KafkaError), consumer:
+            if commits:
+                consumer.commit()
+        with new.consumer("orders", group="billing") as heir:
+            assert len(list(heir.read())) == 5
 
 
 def test_the_check_takes_none_of_the_time_for_connecting(other):
