@@ -13,7 +13,7 @@ from pabal._http.client import HttpClient
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 from pabal.search import Search
-from pabal.serializers import SerializationError
+from pabal.serializers import RegistryUnavailableError, SerializationError
 from pabal.tables._rows.unwrapping import Unwrapper
 from support.seed import SEED
 
@@ -235,18 +235,20 @@ def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypat
     assert len(asked) <= 10
 
 
-def test_latest_bytes_wait_once_for_a_silent_registry(filled, caplog):
+def test_latest_bytes_wait_once_for_a_silent_registry(filled):
     values = [number.to_bytes(5, "big") for number in (7, 8, 9)]
     topic = filled(*values, keys=["a", "b", "c"])
     with socket.create_server(("127.0.0.1", 0)) as silent:
         registry = RegistryClient(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.1)
-        rows = topic.read(latest=True, value_deserializer="bytes", registry=registry)
+        options = {"latest": True, "value_deserializer": "bytes", "registry": registry}
+        with pytest.raises(RegistryUnavailableError, match="unwrap=False"):
+            topic.read(**options)
+        rows = topic.read(**options, unwrap=False)
         silent.setblocking(False)
         silent.accept()[0].close()
         with pytest.raises(BlockingIOError):
             silent.accept()
     assert rows.values == values
-    assert "may keep rows that Debezium has deleted" in caplog.text
 
 
 @pytest.mark.parametrize("limit", [None, 3600])

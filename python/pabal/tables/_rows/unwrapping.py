@@ -7,7 +7,6 @@ schema, and leaves all other records to `Unwrapper.message`.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from enum import IntEnum
@@ -187,13 +186,9 @@ class _Planner:
         except self._ignored as error:
             self._failure_count += 1
             if isinstance(error, RegistryUnavailableError) and not self._is_requested:
-                # Stop asking the registry: the look-up of each further id would time out too.
-                self._failure_count = _MOST_FAILURES
-                logging.getLogger("pabal").warning(  # For each read, as the next may be right.
-                    "latest=True may keep rows that Debezium has deleted: %s; for another time "
-                    "limit, pass registry=RegistryClient(url, timeout=...)",
-                    error,
-                )
+                raise RegistryUnavailableError(
+                    f"{error}; latest=True looks for Debezium's deletes, unless unwrap=False"
+                ) from error
             return _Plan(_Action.KEEP)
         except _MALFORMED:
             return _Plan(_Action.DECLINE)
