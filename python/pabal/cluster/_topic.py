@@ -301,7 +301,8 @@ class Topic(TopicHandle):
             A frame of Polars, pandas, Arrow or DuckDB; dicts, dataclasses, plain values or records;
             one dict; or the path of a CSV, JSON lines or Parquet file. Rows become JSON objects,
             text and bytes stay as they are, and None is a tombstone. Records that you have read
-            from a topic keep their format. The rows of an iterator are sent as they come.
+            from a topic keep their format, and the rows of a topic's frame keep their keys and
+            timestamps. The rows of an iterator are sent as they come.
         key : str, list of str or callable, optional
             The field or fields with the key, or a function of a row. The value keeps these fields.
             Keys get the spelling and the hash that the topic's keys show, if there are any.
@@ -365,6 +366,10 @@ class Topic(TopicHandle):
         settings = writing.lingering(self._login(options), data)
         if is_copy := isinstance(data, Topic):
             scan, recipe.source_registry = data._scan(None, {}), data._site.registry
+            if key is None and keys is None and not any(end for _, end in self.offsets()):
+                # The source's producers may go on in the copy.
+                source = requests.topics.describe(data._admin().within(30.0), data._name)
+                key_format = cache(partial(data._key_format, source))
             needs_rows = key or time_field or key_serializer or value_serializer
             data = scan.rows() if needs_rows else scan.records()
         chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)

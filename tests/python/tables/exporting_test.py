@@ -1,9 +1,10 @@
 """A saved file has the rows of the topic's frame, or is not written at all."""
 
-from datetime import date
+from datetime import date, datetime
 from decimal import Decimal
 from pathlib import Path
 
+import duckdb
 import polars as pl
 import pyarrow as pa
 import pyarrow.csv
@@ -11,6 +12,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 import pabal
+from pabal.registry_client import RegistryClient
 
 
 def test_the_files_and_the_schema_equal_the_frame(wide: pabal.Topic, tmp_path: Path) -> None:
@@ -71,17 +73,66 @@ def test_a_failure_leaves_the_old_file(topic: pabal.Topic, tmp_path: Path) -> No
     assert pl.read_csv(path)["sizes"].to_list() == ["[1]", "many"]
 
 
-def test_writing_an_export_back_is_refused(
-    topic: pabal.Topic, wide: pabal.Topic, tmp_path: Path
-) -> None:
+def test_an_export_without_types_is_refused(topic, wide, tmp_path):
     topic.write([{"guest": "ann"}, {"guest": "bob"}], key="guest")
     topic.to_csv(tmp_path / "a.csv")
-    topic.to_parquet(tmp_path / "a.parquet")
-    frame = topic.to_polars()
-    for rows in (frame, frame.to_dicts(), tmp_path / "a.csv", tmp_path / "a.parquet"):
+    for rows in (topic.to_polars().to_dicts(), tmp_path / "a.csv", pl.read_csv(tmp_path / "a.csv")):
         with pytest.raises(ValueError, match=r"look like a topic's records.*metadata=False"):
             wide.write(rows)
+    for rows in (topic.to_polars(), tmp_path / "a.csv"):
         wide.write(rows, value_serializer="json")
-    assert topic.write(wide.read()) == 8  # Records keep their keys, so they are not refused.
+    assert all(row["offset"] in (0, 1) for row in wide.read())
+    assert topic.write(wide.read()) == 4  # Records keep their keys, so they are not refused.
+
+
+def records_of(rows):
+    return sorted(((row.timestamp, row.key, row.value) for row in rows), key=lambda one: one[0])
+
+
+@pytest.mark.parametrize("form", ["polars", "lazy", "pandas", "arrow", "duckdb", "parquet"])
+@pytest.mark.parametrize("odd_key", [None, b"\xff"])
+@pytest.mark.parametrize("field", ["cups", "key"])
+def test_a_filtered_frame_is_written_as_its_records(topic, wide, tmp_path, form, odd_key, field):
+    rows = [{"id": number, field: 2, "at": 10**13 // 6 + number} for number in range(4)]
+    topic.config["retention.ms"] = wide.config["retention.ms"] = -1
+    topic.write(rows, keys=["ann", "007", {"id": 2}, odd_key], time="at")
+    topic.to_parquet(tmp_path / "a.parquet", "id > 0")
+    frames = {
+        "polars": lambda: topic.to_polars().filter(pl.col("id") > 0),
+        "lazy": lambda: topic.scan_polars().filter(pl.col("id") > 0),
+        "pandas": lambda: topic.to_pandas().query("id > 0"),
+        "arrow": lambda: topic.to_arrow().slice(1),
+        "duckdb": lambda: duckdb.from_arrow(topic.to_arrow()).filter("id > 0"),
+        "parquet": lambda: tmp_path / "a.parquet",
+    }
+    assert wide.write(frames[form]()) == 3
+    assert records_of(wide.read()) == records_of(topic.read("id > 0"))
+
+
+def test_a_topics_frame_can_get_other_keys_and_times(topic, wide):
+    topic.write([{"guest": "ann", "cups": 2}], key="guest")
+    frame, (row,) = topic.to_polars(), topic.read()
+    wide.write(frame, key="cups", time="timestamp", partition=0)
+    wide.write(frame, keys=["x"], time=datetime.fromtimestamp(1800), check_times=False, partition=0)
+    assert records_of(wide.read()) == [(1800_000, "x", row.value), (row.timestamp, "2", row.value)]
+
+
+def test_a_topics_frame_is_written_in_the_schema_of_its_target(cluster, topic, wide):
+    schema = {"type": "record", "name": "Order", "fields": [{"name": "cups", "type": "long"}]}
+    topic.write([{"cups": 2}], keys=["ann"])
+    with cluster.registry() as registry:
+        RegistryClient(registry.url).register(f"{wide.name}-value", schema)
+        wide.write(topic.to_polars())
+        assert wide.read(value_deserializer="bytes").values[0][0] == 0
+        assert records_of(wide.read()) == records_of(topic.read())
+
+
+def test_a_frame_that_may_hide_tombstones_or_plain_values_is_refused(topic, wide):
+    topic.write([{"cups": 2}, None], keys=["ann", "bob"])
+    with pytest.raises(ValueError, match="key bob has only nulls"):
+        wide.write(topic.to_polars())
+    topic.clear()
+    topic.write(["tea"])
     with pytest.raises(ValueError, match="look like a topic's records"):
-        wide.write(topic.to_arrow(since=2))  # Its own columns have underscores.
+        wide.write(topic.to_polars())
+    assert not len(wide)

@@ -114,11 +114,24 @@ def test_a_handle_notices_its_own_write_with_another_hash(wide):
     assert places(wide) == stored
 
 
-def test_a_grown_topic_shows_no_hash(cluster, wide):
-    fill(cluster, wide, SPELLINGS["bare"][1], partitioner="librdkafka")
+@pytest.mark.parametrize("partitioner", ["java", "librdkafka", "fnv1a"])
+def test_a_grown_topic_keeps_its_hash(cluster, wide, partitioner):
+    fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
     wide.add_partitions(7)
     ids = [row["id"] for row in ROWS]
-    assert list(map(wide.partition_for, ids)) == explore.partitions_for(ids, 7)
+    expected = explore.partitions_for(ids, 7, partitioner=partitioner)
+    assert list(map(wide.partition_for, ids)) == expected
+    fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
+    assert list(map(wide.partition_for, ids)) == expected
+
+
+@pytest.mark.parametrize("partitioner", ["java", "librdkafka"])
+def test_a_copy_into_an_empty_topic_keeps_the_hash(cluster, wide, partitioner):
+    fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
+    copy = cluster.create_topic("copy", 7, replace=True)
+    copy.write(wide)
+    fill(cluster, copy, SPELLINGS["bare"][1], partitioner=partitioner)
+    assert len(places(copy)) == len(ROWS)
 
 
 def test_send_gives_a_key_the_bytes_of_write(cluster, topic):

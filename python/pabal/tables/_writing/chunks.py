@@ -87,7 +87,7 @@ class Recipe:
         self.topic = topic
         self.schemas = schemas or TopicSchemas(topic)
         self.source_registry: Registry | None = None  # That of a topic whose records are copied.
-        self._refuses_exports = schemas is not None and value_serializer is None
+        self.detects_exports = schemas is not None and value_serializer is None
         self._notices: set[str] = set()
         self.key = key
         self.timestamp = (
@@ -132,7 +132,7 @@ class Recipe:
 
     def check_metadata(self, names: Collection[str]) -> None:
         """Refuse a row that has the columns which reading or exporting a topic adds."""
-        if self._refuses_exports:
+        if self.detects_exports:
             refuse_export(self.topic, names)
 
     def follow(self, key_format: KeyFormat) -> None:

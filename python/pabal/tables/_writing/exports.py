@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from pabal.tables._row import METADATA
 
-__all__ = ["refuse_export"]
+__all__ = ["has_metadata", "refuse_export"]
+
+
+def has_metadata(names: Iterable[str]) -> bool:
+    """Return whether these columns begin like those of a topic's frame."""
+    return tuple(str(name).lstrip("_") for name in list(names)[:4]) == METADATA
 
 
 def refuse_export(
@@ -16,7 +21,7 @@ def refuse_export(
     if "offset" not in names and "_offset" not in names:
         return
     first = tuple(str(name).lstrip("_") for name in list(names)[:6])
-    if first[:4] == METADATA:
+    if has_metadata(first):
         what = f"a topic's records, with their {', '.join(METADATA)}"
         way = "copy records with write(topic.read()), or export them with metadata=False"
     elif first == ("topic", *METADATA, "value"):

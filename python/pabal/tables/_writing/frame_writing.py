@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from decimal import Decimal
 from itertools import chain
@@ -14,6 +14,7 @@ from pabal._base.libraries import library
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal.tables._core_columns import write_json
 from pabal.tables._frame_marks import marked
+from pabal.tables._row import Row
 from pabal.tables._rows.arrow_types import column_type, pa, pc
 from pabal.tables._rows.column_types import BYTES, REAL, Columns, Field
 from pabal.tables._rows.frames import library_of
@@ -24,6 +25,7 @@ from pabal.tables._rows.pandas_columns import python_values
 from pabal.tables._writing.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
 from pabal.tables._writing.frame_keys import key_column
 from pabal.tables._writing.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
+from pabal.tables._writing.record_frames import without_metadata
 
 _CHUNK_BYTES = 16 << 20
 
@@ -36,12 +38,19 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
         decimals = {} if recipe.key_serializer else _decimal_keys(frame, recipe.key_fields)
         frame, notes = from_pandas(frame)
     if recipe.value_serializer:
-        rows = (
-            row for batch in batches_of(frame) for row in python_values(batch.to_struct_array())
-        )
+        rows = chain.from_iterable(_rows(batch, recipe) for batch in batches_of(frame))
         yield from chunks_of_values(rows, recipe)
     else:
         yield from marked(_typed_chunks(frame, recipe, notes, decimals))
+
+
+def _rows(whole: Any, recipe: Recipe) -> Iterable[object]:
+    batch, own = without_metadata(whole, recipe)
+    values = python_values(batch.to_struct_array())
+    if own is recipe:
+        return values
+    parts = zip(_timestamps(whole[2], recipe), python_values(whole[3]), values, strict=True)
+    return (Row(recipe.topic, 0, 0, *record) for record in parts)
 
 
 def _decimal_keys(frame: Any, names: list[str]) -> dict[str, Any]:
@@ -58,9 +67,10 @@ def _typed_chunks(
     frame: Any, recipe: Recipe, notes: dict[str, Any], decimals: dict[str, Any]
 ) -> Iterator[tuple[Chunk, Columns]]:
     start = 0
-    for batch in chain.from_iterable(map(_bounded, batches_of(frame))):
+    for whole in chain.from_iterable(map(_bounded, batches_of(frame))):
+        batch, own = without_metadata(whole, recipe)
         types = _types(batch)
-        recipe.check_fields(types)
+        recipe.check_fields(whole.schema.names)
         recipe.check_metadata(types)
         _check_categories(types, recipe)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
@@ -68,14 +78,14 @@ def _typed_chunks(
             *Layout(hidden, is_of_frame=True).headers(),
             *([(PANDAS, to_json(notes).encode())] if notes else []),
         ]
-        times = None if recipe.timestamp is None else _timestamps(batch[recipe.timestamp], recipe)
+        times = None if own.timestamp is None else _timestamps(whole[own.timestamp], recipe)
         values = write_json(batch, types) if types else [b"{}"] * len(batch)
-        keyed = batch
+        keyed = whole
         for name, texts in decimals.items():
-            at = batch.schema.get_field_index(name)
+            at = keyed.schema.get_field_index(name)
             keyed = keyed.set_column(at, name, texts.slice(start, len(batch)))
         start += len(batch)
-        yield Chunk(values, _keys(keyed, recipe), times, headers), types
+        yield Chunk(values, _keys(keyed, own), times, headers), types
 
 
 def _bounded(batch: Any) -> list[Any]:

@@ -87,9 +87,11 @@ def _format_of(records: Sequence[Record], partition_count: int) -> KeyFormat:
     if partition_count == 1:
         return found
     places = sorted({(record.key or b"", record.partition) for record in records})
-    match explain(places, partition_count):
-        case [(name, count)], True if name != "java" and count == partition_count:
-            return found._replace(partitioner=name)
+    rules, is_certain = explain(places, partition_count)
+    # If the topic has grown, its producers go on with their hash. One partition shows none.
+    names = {rule.partitioner for rule in rules if rule.partition_count > 1}
+    if is_certain and len(names) == 1 and names != {"java"}:
+        return found._replace(partitioner=names.pop())
     return found
 
 
