@@ -118,3 +118,22 @@ def test_a_lag_beyond_the_consoles_limit_is_still_counted(cluster):
                 till.send_many(name, [bytes(100)] * 500)
     eventually(lambda: cluster.group(name).partitions()[0].is_exact)
     assert cluster.group(name).lag == 10_000
+
+
+def test_the_lag_is_asked_for_again_without_looking_up_a_lone_coordinator():
+    with pabal.Cluster() as cluster, cluster.admin() as admin:
+        cluster.create_topic("orders", 2).write(["tea"] * 5)
+        group = admin.group("kitchen")
+        group.reset("orders", to="earliest", share=True)
+        assert group.lag == 5
+        needless = ("FindCoordinator", "DescribeGroups", "ConsumerGroupDescribe")
+        before = [len(cluster.requests(name)) for name in needless]
+        assert group.lag == 5
+        assert [len(cluster.requests(name)) for name in needless] == before
+        assert all(before)
+
+        cluster.fail("ShareGroupDescribe", error="NotCoordinator", times=1)
+        assert group.lag == 5
+        group.delete()
+        group.reset("orders", to="latest")
+        assert (group.type, group.lag) == ("classic", 0)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Hashable, Iterator, Mapping
-from copy import copy
 from itertools import count
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
@@ -41,6 +40,10 @@ class Client:
         The version that was last used for each broker and API.
     topic_names : dict
         The name for each id that the last listing of all topics had. An id never changes its name.
+    addresses : dict
+        The host and port of each broker in the last metadata, which the connections know.
+    groups : dict
+        The type and the coordinator that each group had when it was last described.
     proven_topics : set of str
         The internal topics that a read-only client knows to exist.
     silent : dict of int to KafkaError, or None
@@ -70,6 +73,8 @@ class Client:
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
         self.topic_names: dict[str, str] = {}
+        self.addresses: dict[int, tuple[str, int]] = {}
+        self.groups: dict[str, tuple[str, int]] = {}
         self.proven_topics: set[str] = set()
         self.silent: dict[int, KafkaError] | None = None
         self.refusals: Refusals | None = None
@@ -122,7 +127,7 @@ class Client:
 
     def within(self, seconds: float | None = None) -> Client:
         """Return a view whose requests together end within ``seconds``, by default `left`."""
-        view = copy(self)
+        view = self._view()
         view._deadline = monotonic() + (self.left if seconds is None else seconds)
         return view
 
@@ -132,7 +137,7 @@ class Client:
         It waits ``timeout`` seconds for each response, but only once for a broker that is silent.
         It uses the brokers' addresses from the last metadata.
         """
-        view = copy(self)
+        view = self._view()
         view.timeout, view._deadline, view.silent = timeout, None, {}
         view.is_unattended = False
         return view
@@ -148,7 +153,7 @@ class Client:
 
         Each request has ``timeout`` seconds of its own, to which a quota's pauses are added.
         """
-        view = copy(self)
+        view = self._view()
         view._deadline, view.is_patient, view.is_unattended = None, True, True
         return view
 
@@ -162,7 +167,7 @@ class Client:
 
     def remembering(self, refusals: Refusals) -> Client:
         """Return a view that does not provoke a refusal again, because brokers log each one."""
-        view = copy(self)
+        view = self._view()
         view.refusals = refusals
         return view
 
@@ -176,11 +181,15 @@ class Client:
         view = self.within()
         for _ in view.attempts():
             try:
-                return self.connections.metadata(topics, with_partitions, view.answer_seconds)
+                found = self.connections.metadata(topics, with_partitions, view.answer_seconds)
             except errors.KafkaError as error:
                 failure = error
                 if not self.repeats_after(error):
                     break
+            else:
+                self.addresses.clear()
+                self.addresses.update({broker: (host, port) for broker, host, port, _ in found[2]})
+                return found
         raise failure
 
     def attempts(self, least_pause: Callable[[], float] = float) -> Iterator[int]:
@@ -217,3 +226,8 @@ class Client:
         if self._security:
             self._security.close()
         self.connections.close()
+
+    def _view(self) -> Client:
+        view = object.__new__(type(self))  # Each request makes views, and `copy` is slow.
+        view.__dict__ = self.__dict__.copy()
+        return view

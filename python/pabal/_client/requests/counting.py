@@ -118,7 +118,7 @@ def count_thoroughly(
         readings += 1
         most_offsets = _THOROUGH_LAG if readings <= _THOROUGH_READINGS else 0
         before, tallies = tallies, count_records(client, leaders, ends, tallies, now, most_offsets)
-        if tallies == before:
+        if tallies == before or {mark: one.until for mark, one in tallies.items()} == ends:
             return tallies
 
 
@@ -157,6 +157,7 @@ class _Counter:
         self._now = now
         self._ends = ends
         self._tallies = tallies
+        self._blanks: dict[Mark, Tally] = {}  # For the marks of which nothing was fetched yet.
         self._most_offsets = most_offsets
         self._bytes_left = _BYTES_PER_READING
         self._decodes_left = _DECODED_PER_READING
@@ -167,12 +168,13 @@ class _Counter:
         return tally.until < end and not is_enough and not tally.refusal
 
     def _tally(self, mark: Mark) -> Tally:
-        if tally := self._tallies.get(mark):
+        if tally := self._tallies.get(mark) or self._blanks.get(mark):
             return tally
         count = self._ends[mark] - mark.offset
         size = count * _USUAL_RECORD_BYTES if count <= self._most_offsets else 0
         share = min(_BYTES_PER_READING // len(self._ends), _LARGEST_FETCH_BYTES)
-        return Tally(mark.offset, self._now, fetch_bytes=max(min(size, share), _FIRST_FETCH_BYTES))
+        size = max(min(size, share), _FIRST_FETCH_BYTES)
+        return self._blanks.setdefault(mark, Tally(mark.offset, self._now, fetch_bytes=size))
 
     def affordable(self, marks: list[Mark]) -> Iterator[Mark]:
         turns: Counter[tuple[str, int]] = Counter()

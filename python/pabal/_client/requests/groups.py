@@ -143,12 +143,16 @@ def remove_members(client: Client, group: GroupDescription, members: Sequence[Gr
 
 def _find(client: Client, group: str) -> tuple[str, int, Message]:
     """The type, coordinator and description. Each API denies that groups of other types exist."""
-    client, coordinators = client.within(), None
-    for kind in _DESCRIBE:
+    client = client.within()
+    likely, last = client.groups.pop(group, ("classic", -1))
+    # Among several brokers, a former coordinator might hang, or answer with what is out of date.
+    coordinators = {group: last} if client.addresses.keys() == {last} else None
+    for kind in dict.fromkeys([likely, *_DESCRIBE]):
         results = _ask(client, kind, [group], coordinators)
         if not results.brokers:
             results.all()  # No coordinator was found.
         if results.all(errors.GroupIdNotFoundError, errors.UnsupportedVersionError):
+            client.groups[group] = kind, results.brokers[group]
             return kind, results.brokers[group], results.one()
         coordinators = results.brokers
     raise of_group(group, errors.GroupIdNotFoundError())

@@ -68,7 +68,7 @@ def _given(client: Client, brokers: Collection[Any], _: bool) -> dict[Any, int |
 
 
 def _coordinators(
-    key_type: int, right: str, client: Client, keys: Collection[str], _: bool
+    key_type: int, right: str, client: Client, keys: Collection[str], is_retry: bool
 ) -> dict[str, int | KafkaError]:
     results = ask(
         client,
@@ -80,7 +80,8 @@ def _coordinators(
         ],
         split=singly_before(4),
     )
-    if results.found:
+    named = {(one["nodeId"], (one["host"], one["port"])) for one in results.found.values()}
+    if named and (is_retry or not named <= client.addresses.items()):
         _learn_addresses(client)
     return {key: one["nodeId"] for key, one in results.found.items()} | results.errors
 
