@@ -325,6 +325,6 @@ def spread_of(placed: Placed) -> Spread:
         weights,
         None if key_count == sum(keys) else key_count,
     )
-    entries = [(placed.keys[row], placed.identities[row], loads[row], places[row]) for row in rows]
+    entries = [(placed.keys[at], placed.identities[at], loads[at], at, places[at]) for at in rows]
     filling = filling_from(sums, keys, entries)
     return with_fillings(found, filling._replace(scattered_count=rest, unit=placed.unit))

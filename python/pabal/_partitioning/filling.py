@@ -32,6 +32,7 @@ class KeyPart(NamedTuple):
     key: Any  # As the user gave it.
     serialized: bytes | str | None
     records: int
+    row: int = -1  # Its index among all keys, if they were placed.
     move: str = ""  # Where it goes or comes from when partitions are added, in words.
 
 
@@ -106,10 +107,10 @@ def filling_of(
 
 
 def filling_from(
-    counts: Sequence[int], key_counts: Sequence[int], largest: Sequence[tuple[Any, Any, Any, Any]]
+    counts: Sequence[int], key_counts: Sequence[int], largest: Sequence[tuple[Any, ...]]
 ) -> Filling:
-    """Return the filling if only the largest keys are known: entries with their partitions."""
-    *columns, partitions = ([entry[at] for entry in largest] for at in range(4))
+    """Return the filling if only the largest keys are known: `KeyPart`s with their partitions."""
+    *columns, partitions = zip(*largest, strict=True) if largest else [()] * 4
     known = filling_of(columns, partitions, counts)
     bars = (
         bar._replace(records=counts[bar.partition], key_count=key_counts[bar.partition])

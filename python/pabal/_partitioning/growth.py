@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import compress
 from operator import mul, ne
@@ -11,6 +11,7 @@ from typing import Any
 from pabal._base.display import html_table, percent
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
+from pabal._partitioning.differences import Differences
 from pabal._partitioning.distribution import Spread, spread_of
 from pabal._partitioning.drawn import Drawn, above_table, with_fillings
 from pabal._partitioning.filling import Filling
@@ -37,22 +38,25 @@ class Growth(Drawn):
     ----------
     before, after : Spread
         The distribution before and after.
-    moved : dict
-        For each key that moves, its old and its new partition.
     moved_records : int
         How many of the records have a key that moves.
     """
 
     before: Spread
     after: Spread
-    moved: dict[Any, tuple[int, int]]
+    _moves: Differences
     moved_records: int
+
+    @property
+    def moved(self) -> dict[Any, tuple[int, int]]:
+        """For each key that moves, its old and its new partition."""
+        return self._moves.by_key
 
     @property
     def moved_keys_share(self) -> float:
         """Share of the keys that move."""
         keys = self.before._key_count()
-        return len(self.moved) / keys if keys else 0.0
+        return self._moves.count / keys if keys else 0.0
 
     @property
     def moved_records_share(self) -> float:
@@ -68,7 +72,7 @@ class Growth(Drawn):
         )
         fillings = self._fillings or (self.before._filling(), self.after._filling())
         most = max(max(filling.counts) for filling in fillings)
-        notes = [_HATCHING] * bool(self.moved)
+        notes = [_HATCHING] * bool(self._moves.count)
         for side, filling in zip(("Before", "After"), fillings, strict=True):
             bars = KeyBars(sheet, filling._replace(bars=filling.bars[:_MOST_BARS]), most)
             bars.add_verdict(f"{side}: ")
@@ -80,11 +84,11 @@ class Growth(Drawn):
     def __str__(self) -> str:
         keys = counted(self.before._key_count(), "key", commas=True)
         records = counted(self.before.records, "record", commas=True)
-        move = "moves" if len(self.moved) == 1 else "move"
+        move = "moves" if self._moves.count == 1 else "move"
         have = "has" if self.moved_records == 1 else "have"
         return (
             f"{self._headline()}\n"
-            f"  {len(self.moved):,} of {keys} {move} ({percent(self.moved_keys_share)})\n"
+            f"  {self._moves.count:,} of {keys} {move} ({percent(self.moved_keys_share)})\n"
             f"  {self.moved_records:,} of {records} {have} such a key "
             f"({percent(self.moved_records_share)})\n"
             f"  skew {self.before.skew:.2f} → {self.after.skew:.2f}"
@@ -105,7 +109,7 @@ class Growth(Drawn):
         keys, records = self.before._key_count(), self.before.records
         share, weight = self.moved_keys_share, self.moved_records_share
         return [
-            ("keys", f"{keys:,}", f"{keys:,}", f"{len(self.moved):,} ({percent(share)})"),
+            ("keys", f"{keys:,}", f"{keys:,}", f"{self._moves.count:,} ({percent(share)})"),
             (
                 "records",
                 f"{records:,}",
@@ -128,22 +132,22 @@ def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> G
     is_present = tallied.origin is not None and tallied.origin.partition_count == before
     old = place(tallied, before, None if is_present else partitioner)
     new = place(tallied, after, partitioner)
-    pairs: Iterable[Any]
     if old.may_split or new.may_split:
         changes = changed_homes(old, new)
         leaves, arrives = ([one in changes for one in side.identities] for side in (old, new))
-        pairs = map(changes.get, old.identities)
+        names = dict(zip(old.identities, old.keys, strict=True))
+        moves = Differences.of({names[one]: pair for one, pair in changes.items()})
+        pairs = [[changes.get(one) for one in side.identities] for side in (old, new)]
+        outgoing, incoming = (own.__getitem__ for own in pairs)
     else:  # The rows are the same, and so are the scattered ones among them.
         leaves = arrives = list(map(ne, old.partitions, new.partitions))
-        pairs = zip(old.partitions, new.partitions, strict=True)
-    moved = dict(zip(compress(old.keys, leaves), compress(pairs, leaves), strict=True))
+        moves = Differences(old.keys, (old.partitions, new.partitions), leaves)
+        outgoing = incoming = moves.of_row
     first, second = spread_of(old), spread_of(new)
-    outgoing = old.totals(map(mul, old.loads, leaves))[0]
-    records = old.totals(map(mul, old.counts, leaves))[0] if old.unit else outgoing
     return with_fillings(
-        Growth(first, second, moved, sum(records)),
-        _with_moves(first._filling(), outgoing, moved, "→ {1}"),
-        _with_moves(second._filling(), new.totals(map(mul, new.loads, arrives))[0], moved, "← {0}"),
+        Growth(first, second, moves, sum(compress(old.counts, leaves))),
+        _with_moves(first._filling(), old, leaves, outgoing, "→ {1}"),
+        _with_moves(second._filling(), new, arrives, incoming, "← {0}"),
     )
 
 
@@ -161,13 +165,14 @@ def changed_homes(old: Placed, new: Placed) -> dict[Any, tuple[int, int]]:
 
 
 def _with_moves(
-    filling: Filling, moving: Sequence[int], moved: Mapping[Any, tuple[int, int]], wording: str
+    filling: Filling, side: Placed, moves: list[bool], pair_of: Callable[[int], Any], wording: str
 ) -> Filling:
-    """Marks the keys that move. ``wording`` is a format for their old and new partition."""
+    """Marks the rows that move. ``wording`` is a format for their old and new partition."""
+    moving, _ = side.totals(map(mul, side.loads, moves))
     bars = []
     for bar in filling.bars:
         keys = (
-            part._replace(move=wording.format(*moved[part.key])) if part.key in moved else part
+            part._replace(move=wording.format(*pair_of(part.row))) if moves[part.row] else part
             for part in bar.keys
         )
         bars.append(bar._replace(keys=tuple(keys), moving=moving[bar.partition]))

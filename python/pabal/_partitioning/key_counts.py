@@ -134,7 +134,9 @@ def _counted(keys: Any, *, has_serializer: bool) -> tuple[Any, list[int] | None]
     if is_instance(keys, "polars", "Series"):
         kind = keys.dtype
         if not (kind.is_nested() or kind.is_object() or (kind.is_float() and has_serializer)):
-            found = keys.to_frame("key").group_by("key", maintain_order=True).len()
+            polars, rows = sys.modules["polars"], keys.to_frame("key").lazy().with_row_index()
+            groups = rows.group_by("key").agg(polars.len(), polars.min("index"))
+            found = groups.collect(engine="streaming").sort("index")  # Faster than maintain_order.
             return found["key"], found["len"].to_list()
     elif is_instance(keys, "pyarrow", "Array") or is_instance(keys, "pyarrow", "ChunkedArray"):
         types = sys.modules["pyarrow"].types

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial, reduce
 from itertools import compress, cycle, repeat
 from operator import ne, or_
 from pathlib import Path
@@ -18,6 +19,7 @@ from pabal._base.plurals import counted
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
+from pabal._partitioning.differences import Differences
 from pabal._partitioning.distribution import Spread, spread_of
 from pabal._partitioning.fonts import make_readable
 from pabal._partitioning.key_counts import key_text
@@ -50,9 +52,6 @@ class Comparison:
     ----------
     spreads : dict of str to Spread
         The distribution by each partitioner, or of each topic.
-    differing : dict
-        For each key on which they disagree, its partitions in the order of `spreads`. None stands
-        for a partitioner that scatters the key.
     differing_records : int
         How many of the records have such a key.
     keys : int
@@ -69,7 +68,7 @@ class Comparison:
     """
 
     spreads: dict[str, Spread]
-    differing: dict[Any, Places]
+    _differences: Differences
     differing_records: int
     keys: int
     hottest: tuple[tuple[Any, int, Places], ...]
@@ -78,9 +77,18 @@ class Comparison:
     verdict: tuple[str, ...] = ()
 
     @property
+    def differing(self) -> dict[Any, Places]:
+        """For each key on which they disagree, its partitions in the order of `spreads`.
+
+        None stands for a partitioner that scatters the key.
+        """
+        return self._differences.by_key
+
+    @property
     def is_co_partitioned(self) -> bool:
         """Whether each key has one partition, which is the same everywhere, and not by chance."""
-        return bool(self.keys) and not self.differing and self.causes.keys() <= {"assignor"}
+        agree = not self._differences.count
+        return bool(self.keys) and agree and self.causes.keys() <= {"assignor"}
 
     def save(self, path: str | os.PathLike[str], *more: object) -> Path:
         """Write a report to an HTML file, as `Spread.save` does.
@@ -95,7 +103,7 @@ class Comparison:
     @property
     def differing_keys_share(self) -> float:
         """Share of the keys on which the partitioners disagree."""
-        return len(self.differing) / self.keys if self.keys else 0.0
+        return self._differences.count / self.keys if self.keys else 0.0
 
     @property
     def differing_records_share(self) -> float:
@@ -162,7 +170,7 @@ class Comparison:
             return self.verdict[0]
         return (
             f"{counted(self._first.partitions, 'partition')}: disagreement on "
-            f"{len(self.differing):,} of {counted(self.keys, 'key', commas=True)}, "
+            f"{self._differences.count:,} of {counted(self.keys, 'key', commas=True)}, "
             f"with {percent(self.differing_records_share)} of the records"
         )
 
@@ -268,17 +276,15 @@ def compare(
         names, counts, loads = first.keys, first.counts, first.loads
         homes = {rule: one.partitions for rule, one in placed.items()}
     base, *others = homes.values()
-    differs = [False] * len(base)
-    for other in others:
-        differs = list(map(or_, differs, map(ne, base, other)))
-    columns = [homes[rule] for rule in rules.values()]
-    rows = compress(zip(*columns, strict=True), differs)
+    each: list[Iterable[bool]] = [map(ne, base, other) for other in others or [base]]
+    differs = list(reduce(partial(map, or_), each))
+    differences = Differences(names, [homes[rule] for rule in rules.values()], differs)
     spreads = {rule: spread_of(one) for rule, one in placed.items()}
     _, hottest = _core.largest(repeat(0), loads, KEYS_SHOWN).get(0, (0, []))
     return Comparison(
         {label: spreads[rule] for label, rule in rules.items()},
-        dict(zip(compress(names, differs), rows, strict=True)),
+        differences,
         sum(compress(counts, differs)),
         len(names),
-        tuple((names[at], counts[at], tuple(own[at] for own in columns)) for at in hottest),
+        tuple((names[at], counts[at], differences.of_row(at)) for at in hottest),
     )

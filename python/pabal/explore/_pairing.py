@@ -15,6 +15,7 @@ from pabal._client import requests
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.producing.placement import HASHES, explain
 from pabal._client.serializing.key_bytes import key_bytes, key_data
+from pabal._partitioning.differences import Differences
 from pabal._partitioning.distribution import Plan, Spread, plan_of, spread_of, with_plan
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.key_sources import Key, tally_of
@@ -105,7 +106,7 @@ def pairing_of(
     hottest = heapq.nlargest(KEYS_SHOWN, shared.values(), key=lambda pair: pair[0].records)
     return (
         {one.name: one.spread, other.name: other.spread},
-        {own.shown: _places(own, theirs) for own, theirs in apart},
+        Differences.of({own.shown: _places(own, theirs) for own, theirs in apart}),
         sum(own.records for own, _ in apart),
         len(shared),
         tuple((own.shown, own.records, _places(own, theirs)) for own, theirs in hottest),

@@ -1,5 +1,6 @@
 """Columns that their library counts, beside the same cells one by one."""
 
+import pickle
 import random
 from collections import Counter
 from datetime import date, datetime
@@ -94,3 +95,9 @@ def test_a_study_agrees_with_the_partition_of_each_record():
     assert growth.moved_records == sum(map(counts.get, growth.moved))
     differing = explore.compare(column, 5, partitioners=["java", "librdkafka"]).differing
     assert differing == {key: (at, other[key]) for key, at in java.items() if at != other[key]}
+
+
+def test_studies_with_the_same_keys_are_equal_also_after_pickling():
+    keys = drawn(range(50))
+    for study in (lambda k: explore.add_partitions(k, 5, 7), lambda k: explore.compare(k, 5)):
+        assert pickle.loads(pickle.dumps(study(keys))) == study(pl.Series(keys)) != study(keys[:9])
