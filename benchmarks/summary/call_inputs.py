@@ -15,14 +15,18 @@ from typing import Any
 from uuid import uuid4
 
 import polars
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
+from confluent_kafka.schema_registry import SchemaRegistryClient
 from google.protobuf.type_pb2 import Field
 
 import pabal
 from benchmarks.servers import Pabal
 from benchmarks.summary.objects import MESSAGES, PARTITIONS
+from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroSerializer, ProtobufSerializer
 
+FAR = "far"
 _TYPES = {"guest": "string", "cups": "int", "price": "double", "shop": "string", "paid": "boolean"}
 AVRO = {
     "type": "record",
@@ -40,7 +44,10 @@ class Given:
         self.address = f"127.0.0.1:{self.server.port}"
         self.cluster = stack.enter_context(pabal.Cluster.connect(self.address))
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        stack.callback(vars(self).pop, "confluent_admin", None)  # It ends with its last reference.
+        self._stack = stack
+        stack.callback(
+            vars(self).clear
+        )  # A client of confluent-kafka ends with its last reference.
 
     def renew(self) -> None:
         """Gives the next call a topic, a group and a path that nothing has used."""
@@ -58,6 +65,29 @@ class Given:
     def confluent_admin(self) -> AdminClient:
         """A client that stays connected, as `cluster` does."""
         return AdminClient({"bootstrap.servers": self.address})
+
+    @cached_property
+    def confluent_producer(self) -> Producer:
+        """One for all calls, because a new one idles for half a second before it asks for an id."""
+        settings = {"enable.idempotence": True, "queue.buffering.max.messages": 0, "log_level": 3}
+        return Producer({"bootstrap.servers": self.address, **settings})
+
+    @cached_property
+    def confluent_registry(self) -> SchemaRegistryClient:
+        """One for all calls, because a new one loads the certificates for TLS."""
+        return SchemaRegistryClient({"url": self.registry})
+
+    @cached_property
+    def till(self) -> pabal.Producer:
+        """A producer for transactions."""
+        return self._stack.enter_context(self.cluster.producer(transactional_id="till"))
+
+    @cached_property
+    def confluent_till(self) -> Producer:
+        """The same of confluent-kafka."""
+        producer = Producer({"bootstrap.servers": self.address, "transactional.id": "other till"})
+        producer.init_transactions()
+        return producer
 
     @cached_property
     def frame(self) -> polars.DataFrame:
@@ -127,6 +157,37 @@ class Given:
         assert self.crowd
         self.cluster.group("late").reset(self.topic, to="earliest")
         return "late"
+
+    @cached_property
+    def source(self) -> str:
+        """The address of a second broker, which has the orders as the topic `FAR`."""
+        address = f"127.0.0.1:{self._stack.enter_context(closing(Pabal())).port}"
+        with pabal.Cluster.connect(address) as cluster:
+            cluster.create_topic(FAR, PARTITIONS).write(self.frame, key="guest")
+        return address
+
+    @cached_property
+    def backups(self) -> Path:
+        """A backup of `source`."""
+        pabal.backup(self.source, path := self.folder / "backups")
+        return path
+
+    @cached_property
+    def schema_ids(self) -> list[int]:
+        """The ids of ``count`` registered schemas."""
+        client = RegistryClient(self.registry)
+        return [client.register(name, schema).id for name, schema in self.schemas().items()]
+
+    def schemas(self) -> dict[str, Any]:
+        """``count`` new subjects, each with a new schema."""
+        return {f"{self.group}-{n}": {**AVRO, "doc": str(uuid4())} for n in range(self.count)}
+
+    def delete_copies(self) -> None:
+        """Deletes what a link or a restore has made."""
+        if FAR in self.cluster.topics():
+            self.cluster.topic(FAR).delete()
+        for link in self.cluster.links().values():
+            link.delete()
 
     def new_queue(self) -> None:
         """Stores the settings of `group`, so that a peer starts at the first job too."""

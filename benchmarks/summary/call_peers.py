@@ -18,7 +18,8 @@ from confluent_kafka.schema_registry import SchemaRegistryClient, avro, protobuf
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf.type_pb2 import Field
 
-from benchmarks.summary.call_inputs import AVRO, Given
+import pabal
+from benchmarks.summary.call_inputs import AVRO, FAR, Given
 from benchmarks.summary.objects import PARTITIONS
 
 # With the defaults, librdkafka would idle at the end of a topic, and whenever its queue is full.
@@ -28,19 +29,32 @@ producer = confluent_kafka.Producer({"bootstrap.servers": sys.argv[1]})
 for line in sys.stdin.buffer:
     producer.produce(sys.argv[2], line[:-1])
 producer.flush()"""
+_STREAM_SCRIPT = """import confluent_kafka, orjson, sys
+_, address, source, target, count = sys.argv
+place = {"bootstrap.servers": address}
+brisk = {"fetch.wait.max.ms": 10, "fetch.queue.backoff.ms": 5}
+consumer = confluent_kafka.Consumer({"group.id": target, **place, **brisk})
+consumer.assign([confluent_kafka.TopicPartition(source, n, 0) for n in range(%d)])
+producer, left = confluent_kafka.Producer({"queue.buffering.max.messages": 0, **place}), int(count)
+while left:
+    for record in consumer.consume(min(5000, left), 1):
+        left -= 1
+        row = orjson.loads(record.value())
+        producer.produce(target, orjson.dumps({"total": row["cups"] * row["price"]}), record.key())
+producer.flush()
+consumer.close()"""
 
 
 def _produce(given: Given, records: Iterable[tuple[Any, Any]]) -> None:
-    settings = {"enable.idempotence": True, "queue.buffering.max.messages": 0}
-    producer = confluent_kafka.Producer({"bootstrap.servers": given.address, **settings})
-    topic = given.target.name
+    producer, topic = given.confluent_producer, given.target.name
     for key, value in records:
         producer.produce(topic, value, key)
     assert producer.flush(60) == 0
 
 
 def _consumer(given: Given, topic: str) -> closing[confluent_kafka.Consumer]:
-    settings = {"bootstrap.servers": given.address, "group.id": given.group, **_BRISK}
+    address = given.source if topic == FAR else given.address
+    settings = {"bootstrap.servers": address, "group.id": given.group, **_BRISK}
     consumer = confluent_kafka.Consumer(settings)
     consumer.assign([confluent_kafka.TopicPartition(topic, n, 0) for n in range(PARTITIONS)])
     return closing(consumer)
@@ -55,8 +69,13 @@ def _records(given: Given, topic: str) -> Iterator[Any]:
             yield from records
 
 
+def _registry(given: Given) -> SchemaRegistryClient:
+    given.confluent_registry.clear_caches()
+    return given.confluent_registry
+
+
 def _encode(given: Given, make: Callable[..., Any], rows: list[Any]) -> None:
-    encode = make(SchemaRegistryClient({"url": given.registry}))
+    encode = make(_registry(given))
     context = SerializationContext(given.target.name, MessageField.VALUE)
     _produce(given, ((None, encode(row, context)) for row in rows))
 
@@ -88,7 +107,7 @@ def read(given: Given) -> list[Any]:
 
 def read_avro(given: Given) -> list[Any]:
     """Reads the values of Avro."""
-    decode = avro.AvroDeserializer(SchemaRegistryClient({"url": given.registry}))
+    decode = avro.AvroDeserializer(_registry(given))
     return _decode(given, given.avro.name, decode)
 
 
@@ -97,9 +116,46 @@ def read_protobuf(given: Given) -> list[Any]:
     return _decode(given, given.protobuf.name, protobuf.ProtobufDeserializer(Field))
 
 
-def copy(given: Given) -> None:
+def copy(given: Given, topic: str = "") -> None:
     """Sends the keys and values of one topic to another."""
-    _produce(given, ((one.key(), one.value()) for one in _records(given, given.topic.name)))
+    records = _records(given, topic or given.topic.name)
+    _produce(given, ((one.key(), one.value()) for one in records))
+
+
+def write_lines(given: Given) -> None:
+    """Sends the lines of a file."""
+    _produce(given, ((None, line) for line in given.json_lines.read_bytes().splitlines()))
+
+
+def transact(given: Given) -> pabal.Topic:
+    """Sends each dict in a transaction of its own."""
+    producer = given.confluent_till
+    for row in given.dicts:
+        producer.begin_transaction()
+        producer.produce(given.target.name, orjson.dumps(row))
+        producer.commit_transaction()
+    return given.target
+
+
+def store_schemas(given: Given) -> None:
+    """Sends each schema and waits for it, as a registry must at least."""
+    for subject, schema in given.schemas().items():
+        _produce(given, [(subject, orjson.dumps(schema))])
+
+
+def look_up_schemas(given: Given) -> list[Any]:
+    """Fetches each schema by its id."""
+    return list(map(_registry(given).get_schema, given.schema_ids))
+
+
+def survey(given: Given) -> list[Any]:
+    """Lists the topics, and the start and end of each partition."""
+    client = given.confluent_admin
+    topics = client.list_topics().topics.items()
+    places = [confluent_kafka.TopicPartition(name, n) for name, t in topics for n in t.partitions]
+    ends = (admin.OffsetSpec.earliest(), admin.OffsetSpec.latest())
+    asked = (client.list_offsets(dict.fromkeys(places, end)) for end in ends)
+    return [future.result() for futures in asked for future in futures.values()]
 
 
 def dump(given: Given) -> None:
@@ -157,6 +213,16 @@ async def write_in_asyncio(given: Given) -> None:
             await producer.send(topic, orjson.dumps(row), row["guest"].encode())
 
 
+async def transact_in_asyncio(given: Given) -> pabal.Topic:
+    """Sends each dict in a transaction of its own."""
+    settings = {"bootstrap_servers": given.address, "transactional_id": given.group}
+    async with aiokafka.AIOKafkaProducer(retry_backoff_ms=1, **settings) as producer:
+        for row in given.dicts:
+            async with producer.transaction():
+                await producer.send(given.target.name, orjson.dumps(row))
+    return given.target
+
+
 async def read_in_asyncio(given: Given) -> list[Any]:
     """Handles one record at a time, and joins no group."""
     values = []
@@ -173,6 +239,12 @@ def script(given: Given) -> None:
     """Sends the lines from a new Python process."""
     words = (sys.executable, "-c", _SCRIPT, given.address, given.target.name)
     given.run(*words, stdin=given.json_lines)
+
+
+def stream_script(given: Given) -> None:
+    """Sends the total of each order from a new process, without a group or transactions."""
+    words = (given.address, given.topic.name, given.target.name, given.count)
+    given.run(sys.executable, "-c", _STREAM_SCRIPT % PARTITIONS, *words)
 
 
 def kcat_produce(given: Given) -> None:

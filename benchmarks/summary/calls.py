@@ -12,26 +12,35 @@ import resource
 import sys
 import time
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
+from itertools import starmap
 from pathlib import Path
 from typing import Any
 
+import orjson
 import polars
 from google.protobuf.type_pb2 import Field
 
+from benchmarks.console import Tab
 from benchmarks.summary import call_peers as peers
-from benchmarks.summary.call_inputs import AVRO, Given
+from benchmarks.summary.call_inputs import AVRO, FAR, Given
 from benchmarks.summary.objects import AIOKAFKA, CONFLUENT
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
-from pabal import backup, explore
+from pabal import Topic, backup, explore, restore
 from pabal.connect import CsvSink, JsonLinesSource, Worker
+from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroSerializer, ProtobufSerializer
 
 PYTHON, ASYNCIO, SHELL, KCAT = "Python", "asyncio", "shell", "kcat"
 RUN_SECONDS = 0.1  # A run repeats a shorter call for this long, and has the median.
 _WRITE_SCRIPT = """import pabal, sys
 pabal.Cluster.connect(sys.argv[1]).topic(sys.argv[2]).write(sys.argv[3], key="guest")"""
+_PROGRAM = """import pabal
+from pabal.streams import col
+app = pabal.Streams({0!r})
+app.stream({1!r}).select(total=col("cups") * col("price")).to({0!r})"""
 
 Work = Callable[[Given], Any]  # May be `async`. See `_handled` for its result.
 
@@ -152,6 +161,57 @@ def _back_up(given: Given) -> None:
     given.shell("backup", given.output.with_name("backups"), "--topics", given.topic.name)
 
 
+def _restore(given: Given) -> Topic:
+    restore(given.backups, given.address, topics=FAR)
+    return given.cluster.topic(FAR)
+
+
+def _restore_in_the_shell(given: Given) -> Topic:
+    given.shell("restore", given.backups, "--topics", FAR)
+    return given.cluster.topic(FAR)
+
+
+def _link(given: Given) -> Topic:
+    given.cluster.link(given.source, topics=FAR).wait_until_in_sync()
+    return given.cluster.topic(FAR)
+
+
+def _transact(given: Given) -> Topic:
+    for row in given.dicts:
+        with given.till.transaction():
+            given.till.send(given.target.name, orjson.dumps(row))
+    return given.target
+
+
+async def _transact_in_asyncio(given: Given) -> Topic:
+    async with given.cluster.aio.producer(transactional_id=given.group) as producer:
+        for row in given.dicts:
+            async with producer.transaction():
+                await producer.send(given.target.name, orjson.dumps(row))
+    return given.target
+
+
+def _run_program(given: Given) -> Topic:
+    program = given.output.with_name("totals.py")
+    program.write_text(_PROGRAM.format(given.target.name, given.topic.name), encoding="utf-8")
+    state = f"state.dir={program.parent}/state"
+    given.shell("streams", "run", f"{program}:app", "--until", "end", "-X", state)
+    return given.target
+
+
+def _register(given: Given) -> list[Any]:
+    return list(starmap(RegistryClient(given.registry).register, given.schemas().items()))
+
+
+def _look_up(given: Given) -> list[Any]:
+    return list(map(RegistryClient(given.registry).schema, given.schema_ids))
+
+
+def _show_topics(given: Given) -> None:
+    with given.cluster.console() as console, closing((tab := Tab(console.url, 0)).connection):
+        tab.load("#/topics")
+
+
 def _connect(given: Given, connector: Any, **options: Any) -> None:
     with Worker(given.address) as worker:
         worker.create(given.group, connector, **options)
@@ -173,7 +233,9 @@ def _lag(given: Given) -> int:
 
 
 _POLARS, _FRAME = "Polars, then `write`", "`to_polars`, then Polars"
+_SCRIPT = f"a script with {CONFLUENT}"
 _queue = partial(Call, "queue", prepare=Given.new_queue)
+_copies = partial(Call, prepare=Given.delete_copies)
 _uncounted = partial(Call, is_counted=False)
 
 
@@ -187,7 +249,7 @@ CALLS = (
          CONFLUENT, peers.write, 200_000),
     Call("write dicts", ASYNCIO, _write_in_asyncio, AIOKAFKA, peers.write_in_asyncio, 50_000),
     Call("write lines", SHELL, _produce, KCAT, peers.kcat_produce, 1_000_000),
-    Call("write a few lines", SHELL, _produce, f"a script with {CONFLUENT}", peers.script, 1000, 1),
+    Call("write a few lines", SHELL, _produce, _SCRIPT, peers.script, 1000, 1),
     Call("write JSON lines", PYTHON, _write(lambda g: g.json_lines, key="guest"),
          _POLARS, _write(lambda g: polars.read_ndjson(g.json_lines), key="guest"), 1_000_000),
     Call("write CSV", PYTHON, _write(lambda g: g.csv, key="guest"),
@@ -197,6 +259,10 @@ CALLS = (
     Call("write Avro", PYTHON, _write_avro, CONFLUENT, peers.write_avro, 30_000),
     Call("send Avro", PYTHON, _send_avro, CONFLUENT, peers.write_avro, 30_000),
     Call("write Protobuf", PYTHON, _write_protobuf, CONFLUENT, peers.write_protobuf, 30_000),
+    Call("transactions", PYTHON, _transact, CONFLUENT, peers.transact, 50, 1),
+    Call("transactions", ASYNCIO, _transact_in_asyncio, AIOKAFKA, peers.transact_in_asyncio, 50, 1),
+    Call("register schemas", PYTHON, _register, "a `flush` for each", peers.store_schemas, 50, 1),
+    Call("look up schemas", PYTHON, _look_up, CONFLUENT, peers.look_up_schemas, 100, 1),
 
     Call("read JSON", PYTHON, lambda g: g.topic.read().values, CONFLUENT, peers.read, 200_000),
     Call("read JSON", ASYNCIO, _read_in_asyncio, AIOKAFKA, peers.read_in_asyncio, 50_000),
@@ -222,6 +288,7 @@ CALLS = (
     _queue(PYTHON, _run("queue"), CONFLUENT, peers.work, 100_000),
     _queue(ASYNCIO, _run_in_asyncio("queue"), CONFLUENT, peers.work, 100_000),
     _queue(SHELL, _work_in_the_shell, "xargs", _echo_each_line, 300, 10),
+    Call("stream program", SHELL, _run_program, _SCRIPT, peers.stream_script, 200_000),
 
     Call("wait for records", PYTHON, lambda g: g.topic.wait_for(g.count),
          CONFLUENT, peers.read, 100_000),
@@ -229,6 +296,9 @@ CALLS = (
     _uncounted("back up", PYTHON, lambda g: backup(g.address, g.output, topics=g.topic.name),
                CONFLUENT, peers.dump, 200_000),
     _uncounted("back up", SHELL, _back_up, KCAT, _kcat(), 1_000_000),
+    _copies("restore", PYTHON, _restore, CONFLUENT, peers.write_lines, 200_000),
+    _copies("restore", SHELL, _restore_in_the_shell, KCAT, peers.kcat_produce, 500_000),
+    _copies("link", PYTHON, _link, CONFLUENT, lambda g: peers.copy(g, FAR), 100_000),
     _uncounted("source of JSON lines", PYTHON, _connect_source,
                "`write`", _write(lambda g: g.json_lines), 30_000),
     _uncounted("sink of CSV", PYTHON, _connect_sink,
@@ -241,6 +311,8 @@ CALLS = (
     Call("lag among topics", PYTHON, _lag, CONFLUENT, peers.lag, 1000, 10),
     _uncounted("list topics", SHELL, lambda g: g.shell("topic", "list"),
                KCAT, lambda g: g.run(KCAT, "-L", "-b", g.address), 1000, 10, lambda g: g.crowd),
+    _uncounted("topics in the console", PYTHON, _show_topics,
+               CONFLUENT, peers.survey, 1000, 10, lambda g: g.crowd),
 )
 # fmt: on
 
@@ -249,6 +321,8 @@ def _handled(given: Given, result: Any) -> int:
     """The records that a side has written, printed, counted or returned."""
     if result is None:
         return sum(end for _, end in given.target.offsets())
+    if isinstance(result, Topic):  # A commit returns before its marker is written.
+        return result.count(isolation_level="read_uncommitted")
     if isinstance(result, Path):
         return result.read_bytes().count(b"\n")
     return result if isinstance(result, int) else len(result)
