@@ -231,6 +231,7 @@ def test_duckdb_follows_the_topic(wide: Topic) -> None:
     wide.write({"n": "many"}, partition=2)
     with pytest.raises(Exception, match="another type"):
         duckdb.sql("select sum(n) from wide").fetchall()
+    assert duckdb.sql("select max(late) from wide").fetchall() == [("yes",)]
     wide.clear()
     wide.write({"n": "few"})
     assert duckdb.sql("select n from wide where n like 'f%'").fetchall() == [("few",)]
