@@ -12,9 +12,9 @@ import hashlib
 import io
 import re
 from abc import abstractmethod
-from collections.abc import Iterable, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from pabal._protocol.records import Record, TopicPartition
 from pabal.connect._api import ConfigError
@@ -23,9 +23,11 @@ from pabal.connect._sinks.targets import METADATA, blocking, without_metadata_na
 from pabal.connect._sinks.values import check_column_count, check_column_name
 from pabal.tables._rows.changes import Change, Row
 from pabal.tables._rows.decoding import NotARow, decode, key_text
-from pabal.tables._rows.json_values import to_json, to_text
+from pabal.tables._rows.json_values import ExactNumber, to_json, to_text
 
 Line = TypeVar("Line")
+
+_LITERALS = {int, float, ExactNumber, bool, type(None)}
 
 
 @dataclass(kw_only=True)
@@ -153,7 +155,7 @@ class JsonLinesSink(_TextSink[bytes]):
 
 
 @dataclass(kw_only=True)
-class CsvSink(_TextSink[dict[str, bytes]]):
+class CsvSink(_TextSink[Row]):
     """Writes topics into CSV files with a header line, exactly once.
 
     Null is an empty field, and an empty string is ``""``, as is the null of a single column. New
@@ -185,39 +187,51 @@ class CsvSink(_TextSink[dict[str, bytes]]):
                 "other than a quote or a line break"
             )
         self._special = re.compile(f'["\r\n{re.escape(self.delimiter)}]')
-        self._headers: dict[str, dict[str, bytes]] = {}  # The columns of each topic, also quoted.
+        self._headers: dict[str, dict[str, None]] = {}  # The columns of each topic.
 
     def continue_after(self, topic: str, text: bytes) -> None:
         lines = io.TextIOWrapper(io.BytesIO(text), "utf-8", newline="")
-        self._add_columns(topic, next(csv.reader(lines, delimiter=self.delimiter), []))
+        names = next(csv.reader(lines, delimiter=self.delimiter), [])
+        self._add_columns(topic, dict.fromkeys(names))
 
-    def line_of(self, record: Record) -> dict[str, bytes]:
+    def line_of(self, record: Record) -> Row:
         change = decode(record.key, record.value, record.headers, lazy_key=True)
         if not (row := self.row_of(record, change)):
             raise ValueError("the record has no fields")
         for name, kind in change.types.items():
             if kind == "variant" and isinstance(row.get(name), str):
                 row = row | {name: to_json(row[name])}  # "1" must differ from 1.
-        line = {name: self._field(value) for name, value in row.items() if value is not None}
+        if record.value is None or b"\\u" in record.value:
+            to_json(row).encode()  # Refuses half a surrogate pair.
         self._add_columns(record.topic, row)
-        return line
+        return row
 
-    def text_of(self, topic: str, lines: Sequence[dict[str, bytes]]) -> bytes:
-        header, join = self._headers[topic], self.delimiter.encode().join
-        rows = (join([line.get(name, b"") for name in header]) for line in (header, *lines))
-        return b"".join((row or b'""') + b"\n" for row in rows)  # Readers skip an empty line.
+    def text_of(self, topic: str, lines: Sequence[Row]) -> bytes:
+        names = self._headers[topic]
+        columns = [
+            self._cells([name]) + self._cells([row.get(name) for row in lines]) for name in names
+        ]
+        rows = map(self.delimiter.join, zip(*columns, strict=True))
+        return "\n".join([*(row or '""' for row in rows), ""]).encode()  # Readers skip empty lines.
 
-    def _add_columns(self, topic: str, names: Iterable[str]) -> None:
+    def _add_columns(self, topic: str, names: Mapping[str, object]) -> None:
         header = self._headers.setdefault(topic, {})
-        if new := [name for name in names if name not in header]:
-            check_column_count(len(header) + len(new))
-            for name in new:
+        if not names.keys() <= header.keys():
+            check_column_count(len(header.keys() | names))
+            for name in names:
                 check_column_name(name)
-            header.update({name: self._field(name) for name in new})
+            header.update(dict.fromkeys(names))
 
-    def _field(self, value: object) -> bytes:
-        # Before Python 3.12, the module csv writes None and an empty string alike.
-        text = to_text(value)
-        if not text or self._special.search(text):
-            text = '"' + text.replace('"', '""') + '"'
-        return text.encode()
+    def _cells(self, values: list[Any]) -> list[str]:
+        """Return the cells of a column. The module csv writes None and an empty string alike."""
+        if set(map(type, values)) <= _LITERALS:  # One call writes them all.
+            texts = to_json(values)[1:-1].replace('"', "").replace("null", "").split(",")
+        else:
+            texts = [one if type(one) is str else "" if one is None else to_text(one) for one in values]
+        is_special = self._special.search
+        if "" not in values and not is_special("".join(texts)):
+            return texts
+        return [
+            '"' + text.replace('"', '""') + '"' if value == "" or is_special(text) else text
+            for value, text in zip(values, texts, strict=True)
+        ]

@@ -178,3 +178,10 @@ def test_lines_are_appended_after_a_torn_one(
 def test_a_single_null_is_not_an_empty_line(target: FileTarget) -> None:
     target.task().write({"note": "a"}, {"note": None})
     assert target.read() == [{"note": "a"}, {"note": ""}]
+
+
+@pytest.mark.parametrize("kind", ["csv"])
+def test_csv_keeps_the_digits_of_numbers_and_quotes_its_delimiter(target: FileTarget) -> None:
+    rows = ['{"a":9.50,"b":NaN}', '{"a":null,"b":1e5}', '{"a":true,"b":12345678901234567890}']
+    target.task(delimiter=".").write(*rows)
+    assert target.files()[f"{FIRST}.csv"] == b'a.b\n"9.50".NaN\n.1e5\ntrue.12345678901234567890\n'
