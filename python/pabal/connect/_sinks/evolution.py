@@ -10,6 +10,7 @@ from pabal.connect._sinks.database import Database, Table
 from pabal.connect._sinks.edits import Edit
 from pabal.connect._sinks.values import (
     NOT_FINITE,
+    are_kept,
     check_column_count,
     check_column_name,
     converter,
@@ -92,12 +93,7 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
             if (old, new) == ("int64", "float64") and database.has_long_integers(table, column):
                 new = "decimal"
         elif old in ("int64", "float64") and column not in table.key:
-            wider = database.INTEGER_OR_FRACTION
-            if old == "int64" or wider == "decimal":  # Only this one holds all reals.
-                new = wider if _has_wider_number(edits, column, old, wider) else old
-            # A fixed scale cannot hold all fractions. Reals do, as if the first batch had one.
-            if old == "int64" and wider != "decimal" and _are_reals(_column(edits, column)):
-                new = new if database.has_long_integers(table, column) else "float64"
+            new = _for_numbers(database, table, column, [edit.row.get(column) for edit in edits])
         if database.sql_type(new) != database.sql_type(old):
             narrow[column] = database.sql_type(new)
         else:
@@ -136,15 +132,18 @@ def _column(edits: Sequence[Edit], name: str) -> Iterable[object]:
     return (edit.row.get(name) for edit in edits)
 
 
-def _are_reals(values: Iterable[object]) -> bool:
-    numbers = [value for value in values if isinstance(value, int | float)]
-    return any(number % 1 for number in numbers) and all(map(is_real, numbers))
-
-
-def _has_wider_number(edits: Sequence[Edit], column: str, old: str, wider: str) -> bool:
+def _for_numbers(database: Database, table: Table, column: str, values: Sequence[object]) -> str:
+    """Return the type that a column of integers or reals needs for values that declare none."""
+    old, wider = table.types[column], database.INTEGER_OR_FRACTION
     narrow, wide = converter(old), converter(wider)
-    numbers = (value for value in _column(edits, column) if isinstance(value, int | float))
-    return any(not fits(number, narrow) and fits(number, wide) for number in numbers)
+    if are_kept(values, narrow) or (old == "float64" and wider != "decimal"):
+        return old  # Only a decimal without a fixed scale holds all reals.
+    numbers = [value for value in values if isinstance(value, int | float)]
+    # A fixed scale cannot hold all fractions. Reals do, as if the first batch had one.
+    may_be_real = old == "int64" and wider != "decimal" and any(one % 1 for one in numbers)
+    if may_be_real and all(map(is_real, numbers)) and not database.has_long_integers(table, column):
+        return "float64"
+    return wider if any(not fits(one, narrow) and fits(one, wide) for one in numbers) else old
 
 
 def _fields(edits: Sequence[Edit]) -> Iterable[str]:

@@ -229,6 +229,15 @@ def array_converter(convert: Convert) -> Convert:
     return lambda items: list(map(of_item, checked(items, isinstance(items, list))))
 
 
+def are_kept(values: Sequence[Any], convert: Convert) -> bool:
+    """Return whether the classes of values show that a converter returns them as they are."""
+    classes = set(map(type, values)) - {type(None)}
+    if classes == {int} and convert is _to_integer:
+        numbers = list(filter(None, values))
+        return min(numbers, default=0) in INT64 and max(numbers, default=0) in INT64
+    return classes <= {_UNCHANGED_BY.get(convert)}
+
+
 def converted(
     values: Sequence[object], column: str, kind: str, convert: Convert | None = None
 ) -> list[Any]:
@@ -243,13 +252,8 @@ def converted(
     ValueError: column cups has the type int64, which cannot hold 2.5
     """
     convert = convert or converter(kind)
-    classes = set(map(type, values)) - {type(None)}
-    if classes <= {_UNCHANGED_BY.get(convert)}:
+    if are_kept(values, convert):
         return list(values)
-    if classes == {int} and convert is _to_integer:
-        numbers: list[Any] = [value for value in values if value]
-        if min(numbers, default=0) in INT64 and max(numbers, default=0) in INT64:
-            return list(values)
     result = []
     for value in values:
         try:
