@@ -345,7 +345,7 @@ class SqlSink(Sink, ABC):
 
     def _primary_key(self, change: Change, table: Table | None) -> tuple[str, ...]:
         """Return the table's key, unless rows that differ at their source could be equal in it."""
-        if table is None:
+        if table is None or not table.key:
             return ()
         if self._finds_key and (change.row_key is not None or not change.is_of_table):
             # Rows that the key might merge are inserted, and `SqlWriter` notices if they collide.

@@ -95,7 +95,9 @@ class Change:
         if self.row_key is not None:
             return self.row_key
         # The key of `Topic.write` only chooses a partition, however many fields it has.
-        return () if self.layout.key and not self.is_of_table else tuple(self.key_fields())
+        if not isinstance(self.key, dict) or (self.layout.key and not self.is_of_table):
+            return ()
+        return tuple(self.key)
 
     def logged_row(self) -> Row:
         """Return the row for a log of changes; for a delete, what is known of the old row."""

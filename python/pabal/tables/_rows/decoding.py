@@ -137,10 +137,13 @@ def _change(
 ) -> Change:
     if (operation := headers.get(changes.OPERATION)) not in OPERATIONS:
         operation = None  # Other producers have headers of this name too.
-    # A table may have the columns of an envelope.
-    is_bare = not has_schema(document) or "payload" in declared and not document["schema"]
-    is_own = operation and is_bare
-    change = Change(_as_row(document)) if is_own else _foreign_record(document, reads_iso)
+    if type(document) is dict and "payload" not in document and "op" not in document:
+        change = Change(document)  # It lacks a field of each envelope.
+    else:
+        # A table may have the columns of an envelope.
+        is_bare = not has_schema(document) or "payload" in declared and not document["schema"]
+        is_own = operation and is_bare
+        change = Change(_as_row(document)) if is_own else _foreign_record(document, reads_iso)
     if declared and not change.envelope:
         if change.row and change.types:
             restore_variants(change.row, declared, change.types)

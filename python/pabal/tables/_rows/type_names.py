@@ -53,7 +53,9 @@ def is_real(number: float, kind: str = "float64") -> bool:
     """
     if type(number) is float and (kind == "float64" or not math.isfinite(number)):
         return True
-    text = to_text(number)
+    text = number.text if isinstance(number, ExactNumber) else to_text(number)
+    if kind == "float64" and len(text) < 16 and "e" not in text.lower():
+        return True
     real = array("f", [float(text)])[0] if kind == "float32" else float(text)
     digits = len(text.lower().partition("e")[0].replace(".", "").strip("-0"))
     if not real or math.isinf(real):
