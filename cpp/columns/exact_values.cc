@@ -1,5 +1,8 @@
 #include "columns/exact_values.h"
 
+#include <algorithm>
+#include <array>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <string>
@@ -12,6 +15,12 @@ namespace pabal::columns {
 namespace {
 
 constexpr std::size_t always_kept_digits = 15;
+constexpr int most_decimals = 27;  // Five to this power has 63 bits.
+constexpr auto powers_of_five = [] {
+    std::array<std::uint64_t, most_decimals + 1> powers{1};
+    for (std::size_t at = 1; at < powers.size(); ++at) powers[at] = 5 * powers[at - 1];
+    return powers;
+}();
 
 // Returns the digits of a number from the first to the last that is not zero.
 std::string significant_digits(std::string_view number) {
@@ -22,6 +31,36 @@ std::string significant_digits(std::string_view number) {
     }
     digits.erase(digits.find_last_not_of('0') + 1);
     return digits;
+}
+
+// Returns true if the nearest real is less than half a unit of the last digit away from a number.
+// It takes one division, but says false for numbers that do not fit into that.
+bool is_close_to_real(std::string_view number) {
+    std::uint64_t digits = 0;
+    std::int64_t decimals = 0;
+    bool is_fraction = false;
+    std::size_t at = number.starts_with('-') ? 1 : 0;
+    for (; at < number.size() && (number[at] | 32) != 'e'; ++at) {
+        if (number[at] == '.') {
+            is_fraction = true;
+            continue;
+        }
+        if (digits >= 100'000'000'000'000'000) return false;
+        digits = (digits * 10) + static_cast<std::uint64_t>(number[at] - '0');
+        decimals += is_fraction;
+    }
+    const auto exponent = at < number.size() ? parse_integer(number.substr(at + 1)) : 0;
+    if (!exponent || *exponent > decimals || *exponent < decimals - most_decimals) return false;
+    if (digits < std::uint64_t{1} << 52) return true;
+    // The number is digits / divisor times a power of two. With this shift, the quotient has the 53
+    // bits of a real, and the remainder is the error of rounding.
+    const std::uint64_t divisor = powers_of_five[static_cast<std::size_t>(decimals - *exponent)];
+    int shift =
+        52 + static_cast<int>(std::bit_width(divisor)) - static_cast<int>(std::bit_width(digits));
+    if (shift < 0) return false;
+    if (__uint128_t{digits} << shift < __uint128_t{divisor} << 52) ++shift;
+    const auto rest = static_cast<std::uint64_t>((__uint128_t{digits} << shift) % divisor);
+    return __uint128_t{std::min(rest, divisor - rest)} * 2 < __uint128_t{1} << shift;
 }
 
 template <class Real>
@@ -93,10 +132,8 @@ bool keep_exactly(std::string_view json, const Type& type, Column* column, Arena
 }
 
 bool is_kept_by_real(std::string_view number) {
-    if (number.size() <= always_kept_digits) return true;
+    if (number.size() <= always_kept_digits || is_close_to_real(number)) return true;
     const double value = parse_real(number).value_or(0);
-    char shortest[max_number_bytes];
-    if (number == std::string_view(shortest, write_real(shortest, value))) return true;
     if (prints_as(value, number)) return true;
     const std::string digits = significant_digits(number);
     std::string text(digits.size() + max_number_bytes, ' ');
