@@ -2,6 +2,7 @@
 #include <pybind11/stl.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "bindings/bind.h"
+#include "bindings/released.h"
 #include "columns/csv_block.h"
 #include "columns/json_lines.h"
 
@@ -26,20 +28,31 @@ using CsvField = std::tuple<std::size_t, std::string, columns::CellForm, py::fun
 py::list csv_as_json(const columns::CsvBlock& block, const std::vector<CsvField>& fields,
                      std::string_view suffix) {
     std::vector<std::unordered_map<std::string_view, std::string>> converted(fields.size());
-    py::list rows;
+    const std::size_t count = block.row_count();
+    py::list rows(count);
     std::string json;
-    for (std::size_t row = 0, count = block.row_count(); row < count; ++row) {
-        json.clear();
+    std::size_t size = 0;
+    const auto put = [&](std::string_view text, std::size_t more_room = 0) {
+        if (json.size() < size + text.size() + more_room)
+            json.resize(size + text.size() + more_room);
+        size += text.copy(json.data() + size, text.size());
+    };
+    for (std::size_t row = 0; row < count; ++row, size = 0) {
         for (std::size_t field = 0; field < fields.size(); ++field) {
             const auto& [column, prefix, form, convert] = fields[field];
-            json += prefix;
-            if (block.append_json(row, column, form, &json)) continue;
+            put(prefix, block.most_json_bytes(row, column));
+            if (const char* end = block.write_json(row, column, form, json.data() + size)) {
+                size = static_cast<std::size_t>(end - json.data());
+                continue;
+            }
             const std::string_view cell = block.cell(row, column).value_or("");
             std::string& value = converted[field][cell];
             if (value.empty()) value = convert(cell).cast<std::string>();
-            json += value;
+            put(value);
         }
-        rows.append(py::bytes(json += suffix));
+        put(suffix);
+        PyList_SET_ITEM(rows.ptr(), static_cast<Py_ssize_t>(row),
+                        py::bytes(json.data(), size).release().ptr());
     }
     return rows;
 }
@@ -51,19 +64,35 @@ py::list csv_column(const columns::CsvBlock& block, std::size_t column) {
     return cells;
 }
 
-// Returns the objects in lines, and none for a blank one. Returns nothing if it refuses a line.
-std::optional<py::list> json_objects(std::string_view lines, std::vector<std::string> required) {
-    columns::JsonCompactor compactor(std::move(required));
-    py::list objects;
-    while (!lines.empty()) {
-        const std::size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
-        std::string_view line = lines.substr(0, size);
-        lines.remove_prefix(size);
-        while (line.ends_with('\n') || line.ends_with('\r')) line.remove_suffix(1);
-        const auto object = compactor.compact(line);
-        if (!object || line.find('\r') != line.npos) return std::nullopt;  // That ends a line too.
-        if (!object->empty()) objects.append(py::bytes(*object));
+// Returns the first objects in lines, and none for a blank one. Returns nothing if it refuses any
+// line.
+std::optional<py::list> json_objects(std::string_view lines, std::vector<std::string> required,
+                                     std::size_t most) {
+    std::vector<std::string_view> found;
+    std::string changed;
+    changed.reserve(lines.size());  // No object grows, so the views into this stay valid.
+    {
+        const Released released;
+        columns::JsonCompactor compactor(std::move(required));
+        const bool has_returns = lines.find('\r') != lines.npos;
+        while (!lines.empty()) {
+            const std::size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
+            std::string_view line = lines.substr(0, size);
+            lines.remove_prefix(size);
+            while (line.ends_with('\n') || line.ends_with('\r')) line.remove_suffix(1);
+            const auto object = compactor.compact(line);
+            // A carriage return ends a line too.
+            if (!object || (has_returns && line.find('\r') != line.npos)) return std::nullopt;
+            if (object->empty() || found.size() == most) continue;
+            const bool is_unchanged = object->data() == line.data();
+            found.emplace_back(is_unchanged ? line.data() : changed.data() + changed.size(),
+                               object->size());
+            if (!is_unchanged) changed += *object;
+        }
     }
+    py::list objects(found.size());
+    for (Py_ssize_t at = 0; const std::string_view object : found)
+        PyList_SET_ITEM(objects.ptr(), at++, py::bytes(object).release().ptr());
     return objects;
 }
 
@@ -113,26 +142,28 @@ void bind_csv(py::module_& module) {
     py::enum_<CellForm>(module, "CellForm")
         .value("NONE", CellForm::none)
         .value("TEXT", CellForm::text)
+        .value("BOOLEAN", CellForm::boolean)
         .value("INTEGER", CellForm::integer)
         .value("REAL", CellForm::real)
         .value("DATE", CellForm::date)
         .value("TIMESTAMP", CellForm::timestamp)
         .value("TIMESTAMPTZ", CellForm::timestamptz);
-    py::class_<columns::CellRanges>(module, "CellRanges").def(py::init<>());
     py::class_<CsvBlock>(module, "CsvBlock")
         .def_static("split",
                     [](std::string_view text, char delimiter, std::size_t width, bool quotes_all,
                        std::vector<std::string> null_values) {
+                        const Released released;
                         return CsvBlock::split(
                             text, {delimiter, width, quotes_all, std::move(null_values)});
                     })
         .def("cell", &CsvBlock::cell)
         .def("column", &csv_column)
-        .def("samples", &CsvBlock::samples)
-        .def("labels", &CsvBlock::labels)
+        .def("samples", &CsvBlock::samples, py::call_guard<Released>())
+        .def("labels", &CsvBlock::labels, py::call_guard<Released>())
         .def("rows_with", &CsvBlock::rows_with)
         .def("json", &csv_as_json);
-    module.def("json_objects", &json_objects);
+    module.def("json_objects", &json_objects, py::arg("lines"), py::arg("required"), py::pos_only(),
+               py::arg("most") = SIZE_MAX);
     module.def("json_members", &json_members);
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
+#include <type_traits>
 #include <unordered_set>
 #include <utility>
 
@@ -31,9 +31,13 @@ std::size_t end_of_digits(std::string_view cell, std::size_t at) {
 
 // A digit of the pattern stands for any up to itself.
 bool is_like(std::string_view text, std::string_view pattern) {
-    return std::ranges::equal(text, pattern, [](char c, char most) {
-        return c == most || (c >= '0' && c < most && most <= '9');
-    });
+    if (text.size() != pattern.size()) return false;
+#pragma GCC unroll 10
+    for (std::size_t at = 0; at < pattern.size(); ++at) {
+        const char most = pattern[at];
+        if (text[at] > most || text[at] < (most >= '0' && most <= '9' ? '0' : most)) return false;
+    }
+    return true;
 }
 
 // With two digits, no number is too large or too small for a real.
@@ -62,10 +66,18 @@ bool is_zone_offset(std::string_view zone) {
            (is_like(digits, "19:59") || is_like(digits, "1959") || is_like(digits, "19"));
 }
 
+// The first 28 days are in every month, and need no calendar.
+bool is_in_calendar(std::string_view date) {
+    const std::string_view month = date.substr(5, 2);
+    const std::string_view day = date.substr(8, 2);
+    const bool is_early = day != "00" && day < "29" && month != "00" && month < "13";
+    return is_early || parse_date(date);
+}
+
 CellShape shape_of_time(std::string_view cell) {
     const std::string_view day = cell.substr(0, iso_date_bytes);
     // These years have four digits in every zone.
-    if (!is_like(day, "8999-19-39") || day[0] == '0' || !parse_date(day)) return {};
+    if (!is_like(day, "8999-19-39") || day[0] == '0' || !is_in_calendar(day)) return {};
     if (cell == day) return {CellForm::date};
     const char joint = cell[iso_date_bytes];
     const std::string_view clock = cell.substr(iso_date_bytes + 1, 5);
@@ -83,6 +95,11 @@ CellShape shape_of_time(std::string_view cell) {
 }
 
 CellShape shape_of_cell(std::string_view cell) {
+    if (cell.empty() || cell[0] > '9') {
+        const bool is_true = cell == "true" || cell == "True" || cell == "TRUE";
+        const bool is_false = cell == "false" || cell == "False" || cell == "FALSE";
+        return {is_true || is_false ? CellForm::boolean : CellForm::text};
+    }
     const bool is_time = cell.size() >= iso_date_bytes && cell[4] == '-';
     return is_time ? shape_of_time(cell) : shape_of_number(cell);
 }
@@ -96,22 +113,62 @@ std::size_t spelling_class(std::string_view cell, CellShape shape) {
            (is_rounded ? 1U : 0U);
 }
 
+// The cells of one column that `CsvBlock::samples` returns.
+class Samples {
+public:
+    void add(std::string_view cell) {
+        const CellShape shape = shape_of_cell(cell);
+        if (shape.form == CellForm::text) {
+            if (others_.insert(cell).second) found_.push_back(cell);
+            return;
+        }
+        const std::size_t spelling = spelling_class(cell, shape);
+        const auto range = std::ranges::find(ranges_, spelling, &Range::spelling);
+        if (range == ranges_.end()) {
+            ranges_.push_back({spelling, cell, cell});
+        } else if (cell > range->greatest) {
+            range->greatest = cell;
+        } else if (cell < range->least) {
+            range->least = cell;
+        }
+    }
+
+    std::vector<std::string_view> take() {
+        for (const Range& range : ranges_)
+            found_.insert(found_.end(), {range.least, range.greatest});
+        return std::move(found_);
+    }
+
+private:
+    struct Range {
+        std::size_t spelling;
+        std::string_view least;
+        std::string_view greatest;
+    };
+
+    std::vector<Range> ranges_;
+    std::unordered_set<std::string_view> others_;
+    std::vector<std::string_view> found_;
+};
+
+char* put(std::string_view text, char* to) {
+    return std::ranges::copy(text, to).out;
+}
+
 // The seconds keep their digits, and a time with a zone is in UTC.
-bool append_time_cell(std::string_view cell, CellShape shape, std::string* json) {
-    std::array<char, max_time_bytes> minute{};
-    if (cell.size() > shape.mark + 1) {
+char* write_time_cell(std::string_view cell, CellShape shape, char* to) {
+    std::array<char, max_time_bytes> minute;
+    cell.copy(minute.data(), iso_minute_bytes);
+    minute[iso_date_bytes] = 'T';
+    if (cell.find_first_not_of("+-0:Z", shape.mark) != cell.npos) {
         const std::optional<std::int64_t> instant = parse_timestamp(cell);
-        if (!instant) return false;
+        if (!instant) return nullptr;
         write_local_timestamp(minute.data(), *instant);
-    } else {
-        cell.copy(minute.data(), iso_minute_bytes);
-        minute[iso_date_bytes] = 'T';
     }
     const std::string_view seconds = cell.substr(iso_minute_bytes, shape.mark - iso_minute_bytes);
-    json->append(1, '"').append(minute.data(), iso_minute_bytes);
-    json->append(seconds.empty() ? ":00" : seconds);
-    json->append(shape.form == CellForm::timestamptz ? "Z\"" : "\"");
-    return true;
+    to = put({minute.data(), iso_minute_bytes}, put("\"", to));
+    to = put(seconds.empty() ? ":00" : seconds, to);
+    return shape.form == CellForm::timestamptz ? put("Z\"", to) : put("\"", to);
 }
 
 bool is_line_end(char c) {
@@ -128,6 +185,7 @@ bool is_line_end(char c) {
         block.ends_bare_cell_[static_cast<std::uint8_t>(end)] = true;
     block.text_.reserve(text.size() + 1);
     block.text_.append(text).push_back('\n');
+    block.cells_.reserve(text.size() / 4);  // Growing costs more than memory that stays untouched.
     std::size_t column = 0;
     for (std::size_t at = 0; at < block.text_.size(); ++at) {
         if (column == 0 && is_line_end(block.text_[at])) continue;
@@ -180,26 +238,15 @@ std::optional<std::string_view> CsvBlock::value(std::size_t row, std::size_t col
     return text && std::ranges::count(syntax_.null_values, *text) == 0 ? text : std::nullopt;
 }
 
-std::vector<std::string_view> CsvBlock::samples(std::size_t column, CellRanges* ranges) const {
-    std::vector<std::string_view> found;
-    std::unordered_set<std::string_view> others;
-    const CellRanges before = *ranges;
+[[gnu::flatten]] std::vector<std::vector<std::string_view>> CsvBlock::samples(
+    const std::vector<std::size_t>& columns) const {
+    std::vector<Samples> samples(columns.size());
     for (std::size_t row = 0, count = row_count(); row < count; ++row) {
-        const auto text = value(row, column);
-        if (!text) continue;
-        if (const CellShape shape = shape_of_cell(*text); shape.form != CellForm::text) {
-            auto& [least, greatest] = ranges->by_spelling[spelling_class(*text, shape)];
-            if (least.empty() || *text < least) least = *text;
-            if (*text > greatest) greatest = *text;
-        } else if (others.insert(*text).second) {
-            found.push_back(*text);
-        }
+        for (std::size_t at = 0; at < columns.size(); ++at)
+            if (const auto text = value(row, columns[at])) samples[at].add(*text);
     }
-    for (const auto& [spelling, range] : ranges->by_spelling) {
-        const auto known = before.by_spelling.find(spelling);
-        if (known == before.by_spelling.end() || known->second != range)
-            found.insert(found.end(), {range.first, range.second});
-    }
+    std::vector<std::vector<std::string_view>> found;
+    for (Samples& some : samples) found.push_back(some.take());
     return found;
 }
 
@@ -215,31 +262,32 @@ std::vector<std::string_view> CsvBlock::labels(std::string_view name) const {
 }
 
 std::vector<std::size_t> CsvBlock::rows_with(const std::vector<std::string>& labels) const {
-    const std::set<std::string_view> wanted(labels.begin(), labels.end());
+    const std::unordered_set<std::string_view> wanted(labels.begin(), labels.end());
     std::vector<std::size_t> rows;
     for (std::size_t row = 0, count = row_count(); row < count; ++row)
         if (const auto text = cell(row, 0); !text || wanted.contains(*text)) rows.push_back(row);
     return rows;
 }
 
-[[gnu::flatten]] bool CsvBlock::append_json(std::size_t row, std::size_t column, CellForm form,
-                                            std::string* json) const {
+[[gnu::flatten]] char* CsvBlock::write_json(std::size_t row, std::size_t column, CellForm form,
+                                            char* to) const {
     const auto text = value(row, column);
-    if (!text) {
-        json->append("null");
-        return true;
-    }
+    if (!text) return put("null", to);
     const CellShape shape = form == CellForm::text ? CellShape{} : shape_of_cell(*text);
     if (shape.form != form && (shape.form != CellForm::integer || form != CellForm::real))
-        return false;
+        return nullptr;
     if (form == CellForm::timestamp || form == CellForm::timestamptz)
-        return append_time_cell(*text, shape, json);
-    if (form == CellForm::integer || form == CellForm::real) {
-        json->append(*text);
-    } else {
-        spell_json_string(*text, [json](auto part) { *json += part; });
-    }
-    return true;
+        return write_time_cell(*text, shape, to);
+    if (form == CellForm::boolean) return text->size() == 4 ? put("true", to) : put("false", to);
+    if (form == CellForm::integer || form == CellForm::real) return put(*text, to);
+    spell_json_string(*text, [&to](auto part) {
+        if constexpr (std::is_same_v<decltype(part), char>) {
+            *to++ = part;
+        } else {
+            to = put(part, to);
+        }
+    });
+    return to;
 }
 
 }  // namespace pabal::columns

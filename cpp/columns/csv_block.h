@@ -9,25 +9,27 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <utility>
 #include <vector>
 
 namespace pabal::columns {
 
 // Numbers are as in JSON, with a sign in any exponent; times as in ISO 8601. Any cell is a text.
-enum class CellForm : std::uint8_t { none, text, integer, real, date, timestamp, timestamptz };
+enum class CellForm : std::uint8_t {
+    none,
+    text,
+    boolean,
+    integer,
+    real,
+    date,
+    timestamp,
+    timestamptz
+};
 
 struct CsvSyntax {
     char delimiter = ',';
     std::size_t width = 1;
     bool quotes_all = false;  // Then two quotes are an empty cell, and not an empty text.
     std::vector<std::string> null_values;
-};
-
-// The least and the greatest of a column's standard cells that differ only in their digits.
-struct CellRanges {
-    std::unordered_map<std::size_t, std::pair<std::string, std::string>> by_spelling;
 };
 
 class CsvBlock {
@@ -39,16 +41,21 @@ public:
     // Returns nothing for an empty cell.
     std::optional<std::string_view> cell(std::size_t row, std::size_t column) const;
 
-    // Returns cells that show all spellings of a column: the standard ones that widen the ranges of
-    // the earlier blocks, and each other one once.
-    std::vector<std::string_view> samples(std::size_t column, CellRanges* ranges) const;
+    // Returns cells that show all spellings of each of these columns: the least and the greatest of
+    // the standard ones that differ only in their digits, and each other one once.
+    std::vector<std::vector<std::string_view>> samples(
+        const std::vector<std::size_t>& columns) const;
     // Returns the distinct cells of the first column that have no digit, or contain a name.
     std::vector<std::string_view> labels(std::string_view name) const;
     // Returns the rows whose first cell is empty, or one of these.
     std::vector<std::size_t> rows_with(const std::vector<std::string>& labels) const;
 
-    // Appends a cell as JSON. Returns false if it is neither null nor in this form.
-    bool append_json(std::size_t row, std::size_t column, CellForm form, std::string* json) const;
+    // Returns the room that `write_json` needs. An escape has up to six bytes.
+    std::size_t most_json_bytes(std::size_t row, std::size_t column) const {
+        return 6 * static_cast<std::size_t>(cells_.at((row * syntax_.width) + column).size + 2);
+    }
+    // Writes a cell, and returns its end; or null if the cell is neither null nor in this form.
+    char* write_json(std::size_t row, std::size_t column, CellForm form, char* to) const;
 
 private:
     struct Span {

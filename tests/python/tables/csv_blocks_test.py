@@ -2,6 +2,7 @@
 
 import csv
 import warnings
+from decimal import Decimal
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -10,6 +11,7 @@ from unittest.mock import patch
 import pandas as pd
 import pytest
 
+from pabal._core import CsvBlock
 from pabal.tables._files import csv_blocks, text_files
 from pabal.tables._rows.json_values import from_json
 from pabal.tables._writing.chunks import Recipe
@@ -21,8 +23,8 @@ GROUPS = {
     "int64": ["#", "-1#", "1###", "9" + "#" * 15, "922337203685477580#", "-922337203685477580#"],
     "float64": ["#", "#.###", "1#.#0", "-0.#", "0.1000000000000000#", "1." + "#" * 15, *EXPONENTS],
     "decimal(8,2)": ["#", "#,##", "1.###", "1.###,#", "1,###.#", "#.##"],
-    "boolean": ["true", "False", "WAHR"],
-    "date": ["20##-01-1#", "19##-02-2#", "1#.01.20##", "1/1#/20##", "000#-01-01"],
+    "boolean": ["true", "False", "TRUE", "WAHR"],
+    "date": ["20##-01-1#", "19##-02-2#", "2024-1#-0#", "1#.01.20##", "1/1#/20##", "000#-01-01"],
     "timestamp": [
         "20##-12-31 1#:5#",
         "20##-01-01T0#:00:5#.##0",
@@ -31,7 +33,7 @@ GROUPS = {
     ],
     "timestamptz": [
         *("20##-12-31T23:5#:00Z", "20##-01-01 0#:00+0#:30", "19##-12-31 23:00:00.######-0#"),
-        "20##-03-01T00:00:00+1#00",
+        *("20##-03-01T00:00:00+1#00", "20##-03-01 00:00:0#+00:00"),
     ],
     "text": ["tea#", 'a "#" b', "x\r\ny#", "서울,#;", "\\\t#\x7f", "00#", "", "NA"],
 }
@@ -103,3 +105,19 @@ def test_blocks_give_the_records_of_rows(tmp_path: Path, count: int) -> None:
             assert outcome(path, options) == wanted, f"seed {seed}, {options}"
         irregular_count += by_rows.called
     assert 0 < irregular_count < count / 2
+
+
+def test_the_samples_show_each_number_that_a_float_would_change():
+    random, changed_count = Random(SEED), 0
+    for _ in range(20_000):
+        decimals, exponent = random.randint(14, 18), f"e{random.randint(-16, 20):+03}"
+        digits = Decimal(random.randrange(11 * 10**17, 9 * 10**18)).scaleb(-18)
+        number = f"{digits:.{decimals}f}{exponent}"
+        printed = Decimal(repr(float(number))), Decimal(f"{float(number):.{decimals}e}")
+        significant = len(Decimal(number).normalize().as_tuple().digits)
+        is_kept = Decimal(number) in (*printed, Decimal(f"{float(number):.{significant - 1}e}"))
+        cells = [f"{1:.{decimals}f}{exponent}", number, f"{9.5:.{decimals}f}{exponent}"]
+        [samples] = CsvBlock.split("\n".join(cells).encode(), ",", 1, False, []).samples([0])
+        assert (number not in samples) == is_kept, number
+        changed_count += not is_kept
+    assert 2000 < changed_count < 18_000

@@ -130,8 +130,8 @@ def test_another_encoding_must_be_named(
     assert word in topic.to_polars(metadata=False).write_csv()
 
 
-@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_utf_16_must_be_named(topic: Topic, tmp_path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_utf_16_without_a_mark_must_be_named(topic: Topic, tmp_path: Path, encoding: str) -> None:
     (path := tmp_path / "orders.csv").write_text("item,cups\ntea,1\n", encoding=encoding)
     with pytest.raises(ValueError, match=r"line 1 is not UTF-8.*encoding="):
         topic.write(path)
@@ -139,8 +139,50 @@ def test_utf_16_must_be_named(topic: Topic, tmp_path: Path, encoding: str) -> No
     assert topic.read().values == [{"item": "tea", "cups": 1}]
 
 
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+@pytest.mark.parametrize("text", ["上下\r\n茶\r\n", '{"上下": "茶"}'])
+def test_a_byte_order_mark_names_the_encoding(topic, tmp_path, encoding, text):
+    (path := tmp_path / "orders.txt").write_bytes(f"\N{BYTE ORDER MARK}{text}".encode(encoding))
+    topic.write(path)
+    assert topic.read().values == [{"上下": "茶"}]
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        "Sum,3",
+        "Sum,3\nMean,1\nMax,7",
+        "Shell,1\nEni,2\nTotal,4",
+        "Shell, 1\nTotal, 4\nEni, 3\nTotal, 8",
+        "Shell,40\nTotal,15\n" * 20_000,
+    ],
+    ids=lambda rows: rows[:30],
+)
+def test_a_total_that_is_no_sum_is_data(topic, tmp_path, rows):
+    (path := tmp_path / "brands.csv").write_text(f"brand,n\n{rows}\n")
+    assert topic.write(path) == len(rows.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("rows", "line"),
+    [
+        ("a;1;7\nb;2;7\nTotal;3;7", 4),
+        ("Total;3;0\na;1;7\nb;2;7", 2),
+        ("a;33,3;1\nb;33,3;1\nc;33,3;1\nSumme;100;1", 5),
+        ("a;$1,000.50;1\nb;($0.50);1\nSubtotal;$1,000.00;1\nc;$1;1", 4),
+        ("Total;4;1\na;1;1\nGrand Total;5;1", 4),
+        ("a;1;1\n" * 50_000 + "Total;50000;1", 50_002),
+    ],
+    ids=lambda rows: str(rows)[:30],
+)
+def test_a_sum_of_other_rows_needs_a_choice(topic, tmp_path, rows, line):
+    (path := tmp_path / "sales.csv").write_text(f"item;amount;rank\n{rows}")
+    with pytest.raises(ValueError, match=f"line {line} looks like a total"):
+        topic.write(path)
+
+
 @pytest.mark.parametrize(("totals", "count"), [("skip", 2), ("keep", 3)])
-def test_a_likely_total_needs_a_choice(
+def test_a_total_with_gaps_needs_a_choice(
     topic: Topic, tmp_path: Path, totals: str, count: int
 ) -> None:
     (path := tmp_path / "brands.csv").write_text("brand,land,n\nShell,NL,40\nTotal,,15\nEni,IT,5\n")

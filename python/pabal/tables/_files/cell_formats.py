@@ -12,7 +12,17 @@ from functools import lru_cache
 from pabal._client.serializing.json_writing import number_of
 from pabal.tables._rows.type_names import INT64, is_real
 
-__all__ = ["INTEGER", "LOOSE", "PLAIN", "SPELLINGS", "TERSE", "Spelling", "family_of", "looks_like"]
+__all__ = [
+    "AMOUNTS",
+    "INTEGER",
+    "LOOSE",
+    "PLAIN",
+    "SPELLINGS",
+    "TERSE",
+    "Spelling",
+    "family_of",
+    "looks_like",
+]
 
 # Finds what is special about Stata's .25, and about Java's 1.0E7, whose exponent has no sign.
 TERSE = re.compile(r"^\D?[.,]\d|[eE]\d")
@@ -28,6 +38,8 @@ _DECORATED = re.compile(
     r"(?P<number>[.,]?\d.*?|(?<=.)-|-(?=.))\s*"
     rf"(?:{_MONEY}|(?P<percent>%))?(?P<after>[-)]?)"
 )
+_DIGIT = re.compile("[0-9]")
+_CODE_OR_RANK = re.compile(r"[A-Z]{3}-?\d|.*\d[A-Z]{3}$|\W*\d+(\.|[eE]\d+)$")
 _TRUTHS = {
     **dict.fromkeys(("true", "True", "TRUE", "WAHR", "VRAI", "VERO", "WAAR", "PRAWDA"), "true"),
     **dict.fromkeys(("VERDADERO", "VERDADEIRO", "ИСТИНА"), "true"),
@@ -210,8 +222,9 @@ LOOSE = [
     Spelling("boolean", _answer, _answer),
     *(_moment(kind, convention, True) for kind in _TIMES for convention in _DAYS),
 ]
-# Whatever fits a float fits a decimal, which is quicker to tell.
-_WIDEST = [one for one in (*SPELLINGS, *LOOSE) if one.kind != "float64"]
+# Every number fits one of these, and every value one of the widest.
+AMOUNTS = [one for one in LOOSE if one.kind == "decimal"]
+_WIDEST = [*AMOUNTS, *(one for one in LOOSE if one.kind.startswith("timestamp"))]
 
 
 @lru_cache(maxsize=64)
@@ -230,8 +243,8 @@ def looks_like(cell: str) -> str:
     >>> [looks_like(cell) for cell in ("($1,234.50)", "00501", "1/31/26", "price")]
     ['number', 'number', 'moment', '']
     """
-    if len(cell) > _LONGEST or not (cell in _TRUTHS or re.search("[0-9]", cell)):
-        return ""
-    if re.match(r"[A-Z]{3}-?\d|.*\d[A-Z]{3}$|\W*\d+(\.|[eE]\d+)$", cell):  # A code, or a rank.
+    if cell in _TRUTHS:
+        return "boolean"
+    if len(cell) > _LONGEST or not _DIGIT.search(cell) or _CODE_OR_RANK.match(cell):
         return ""
     return next((family_of(one.kind) for one in _WIDEST if one.fits(cell)), "")

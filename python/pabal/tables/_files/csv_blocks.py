@@ -8,18 +8,23 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice
 
-from pabal._core import CellForm, CellRanges, CsvBlock
+from pabal._core import CellForm, CsvBlock
 from pabal.tables._files.csv_cells import Cells
 from pabal.tables._files.csv_rows import CsvFormat, CsvRows
 from pabal.tables._files.file_rows import BadRow, BadRowError, written
 from pabal.tables._files.text_lines import LineReader, Place
+from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._rows.json_values import to_json
+
+_Field = tuple[int, str, CellForm, Callable[[str], str]]
 
 _BATCH_BYTES = 1 << 20
 _MOST_QUOTED_BYTES = 32 << 20
 _FORMS = {
+    "boolean": CellForm.BOOLEAN,
     "int64": CellForm.INTEGER,
     "float64": CellForm.REAL,
     "date": CellForm.DATE,
@@ -80,40 +85,70 @@ def _texts_of_rows(
 
 def observe_blocks(table: CsvRows, reader: LineReader) -> None:
     """Make the types fit the whole file, or raise a `ValueError` if it is not regular."""
-    columns = list(table.columns.values())
-    ranges = [CellRanges() for _ in columns]
-    typed = table.layout.typed if table.layout else ()
+
+    def survey(text: bytes) -> tuple[CsvBlock, dict[int, list[str]], list[int]]:
+        samples = _samples(table, block := split_block(table, text))
+        return block, samples, table.doubtful_rows(block, samples.get(0))
+
     # A few rows show most columns of text, whose other cells then need no look.
-    for block in blocks_of(table, reader, starts_small=True):
-        samples = [
-            block.samples(at, ranges[at]) if column.is_open or (at == 0 and 0 in typed) else []
-            for at, column in enumerate(columns)
-        ]
-        table.observe_columns(samples)
-        for at, column in enumerate(columns):
-            if column.needs_every_cell:
-                column.observe(block.column(at))
-        for row in table.doubtful_rows(block, samples[0]):
-            if not table.is_plain_row([block.cell(row, at) for at in range(len(columns))]):
-                raise IrregularFileError("a row is not data")
+    for block, samples, rows in map_ahead(survey, _texts(table, reader, starts_small=True)):
+        _observe(table, block, samples)
+        _check(table, reader, block, rows)
 
 
-def blocks_of(
-    table: CsvRows, reader: LineReader, *, starts_small: bool = False
-) -> Iterator[CsvBlock]:
-    """Yield all rows below the header, or raise a `ValueError` if one is not regular."""
+def observe_block(table: CsvRows, reader: LineReader, block: CsvBlock) -> None:
+    """Make the types fit a block of the reader's file, unless `check_rows` refuses it."""
+    samples = _samples(table, block)
+    _check(table, reader, block, table.doubtful_rows(block, samples.get(0)))
+    _observe(table, block, samples)
+
+
+def check_rows(table: CsvRows, reader: LineReader, block: CsvBlock) -> None:
+    """Raise a `ValueError` unless all rows of a block are data. This changes no type."""
+    _check(table, reader, block, table.doubtful_rows(block))
+
+
+def _samples(table: CsvRows, block: CsvBlock) -> dict[int, list[str]]:
+    wanted = [at for at, column in enumerate(table.columns.values()) if column.is_open]
+    return dict(zip(wanted, block.samples(wanted), strict=True))
+
+
+def _observe(table: CsvRows, block: CsvBlock, samples: Mapping[int, list[str]]) -> None:
+    table.observe_columns(samples.get(at, ()) for at in range(len(table.columns)))
+    for at, column in enumerate(table.columns.values()):
+        if column.needs_every_cell:
+            column.observe(block.column(at))
+
+
+def _check(table: CsvRows, reader: LineReader, block: CsvBlock, rows: list[int]) -> None:
+    for row in rows:
+        if not table.is_plain_row(
+            [block.cell(row, at) for at in range(len(table.columns))], reader
+        ):
+            raise IrregularFileError("a row is not data")
+
+
+def split_block(table: CsvRows, text: bytes, null_values: list[str] | None = None) -> CsvBlock:
+    """Split whole rows below the header, or raise a `ValueError` if one is not regular."""
     layout = table.layout
     if layout is None or layout.is_spaced or layout.delimiter not in ",;|\t":
         raise IrregularFileError("the delimiter is unusual")
+    nulls = table.null_values if null_values is None else null_values
+    block = CsvBlock.split(text, layout.delimiter, len(layout.names), layout.quotes_all, nulls)
+    if block is None:
+        raise IrregularFileError("a row has stray quotes, or another number of cells")
+    return block
+
+
+def _texts(table: CsvRows, reader: LineReader, *, starts_small: bool = False) -> Iterator[bytes]:
+    """Return all rows below the header, many at a time."""
+    if table.layout is None:
+        raise IrregularFileError("the file is empty")
     reader.seek(Place())
-    for line in islice(reader.lines(), layout.last_header_line):
+    for line in islice(reader.lines(), table.layout.last_header_line):
         reader.text(line)
     reader.seek(reader.place)
-    syntax = layout.delimiter, len(layout.names), layout.quotes_all, table.null_values
-    for text in _whole_rows(reader.texts(starts_small=starts_small)):
-        if (block := CsvBlock.split(text, *syntax)) is None:
-            raise IrregularFileError("a row has stray quotes, or another number of cells")
-        yield block
+    return _whole_rows(reader.texts(starts_small=starts_small))
 
 
 def _whole_rows(texts: Iterator[bytes]) -> Iterator[bytes]:
@@ -135,20 +170,24 @@ def _whole_rows(texts: Iterator[bytes]) -> Iterator[bytes]:
 def _texts_of_blocks(
     table: CsvRows, reader: LineReader, types: Mapping[str, str]
 ) -> Iterator[list[bytes]]:
-    fields = [
-        _field(table, name, kind, f"{',' if at else '{'}{to_json(name)}:")
-        for at, (name, kind) in enumerate(types.items())
-    ]
-    for block in blocks_of(table, reader):
+    fields = block_fields(table, types)
+    for block in map_ahead(partial(split_block, table), _texts(table, reader)):
         yield block.json(fields, "}")
 
 
-def _field(
-    table: CsvRows, name: str, kind: str, prefix: str
-) -> tuple[int, str, CellForm, Callable[[str], str]]:
+def block_fields(table: CsvRows, types: Mapping[str, str]) -> list[_Field]:
+    """Return the fields with which `CsvBlock.json` writes these columns as an object."""
+    return [
+        _field(table, name, kind, f"{',' if at else '{'}{to_json(name)}:")
+        for at, (name, kind) in enumerate(types.items())
+    ]
+
+
+def _field(table: CsvRows, name: str, kind: str, prefix: str) -> _Field:
     column = table.columns[name]
     write = column.writer(kind)
     form = CellForm.TEXT if kind == "text" else CellForm.NONE
-    if kind in _FORMS:
+    # A column of dates in one file may have times in another.
+    if kind in _FORMS and not column.standard_kind == "date" != kind:
         form = _FORMS.get(column.standard_kind or "", form)
     return list(table.columns).index(name), prefix, form, lambda cell: "".join(write([cell]))

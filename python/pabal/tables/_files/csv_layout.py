@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cache, cached_property, partial
 from itertools import groupby, pairwise
 
 from pabal.tables._files.cell_formats import looks_like
 from pabal.tables._files.csv_cells import Splitter, is_blank
+from pabal.tables._files.csv_totals import is_total
 from pabal.tables._files.text_lines import UnreadableText
 
-__all__ = ["MAX_COLUMNS", "Layout", "is_total", "layout_of"]
+__all__ = ["MAX_COLUMNS", "Layout", "layout_of"]
 
 MAX_COLUMNS = 1000
 _DELIMITERS = "\t;|,"  # Of two that fit equally well, the first is rarer within cells.
@@ -21,10 +22,6 @@ _JUDGED_ROWS = 40  # So many show which columns have numbers or dates.
 _YEAR = re.compile(r"(19|20)\d\d")
 _UNSIGNED_EXPONENT = re.compile(r"\d[eE]\d")  # As in 1.0E7.
 _NO_VALUE = re.compile(r"(?i)n/?a|nan|null|none|#.*|\W*|\\N")
-_TOTAL = re.compile(
-    r"(?i)(?:(?:grand |sub-?)?(?:totals?|totale|totaal|totalt)(?: général| general| geral)?"
-    r"|sum|summe|summa|suma|somme|gesamt(?:ergebnis|summe)?|razem|итого|合計|合计|总计)\s*:?\s*"
-)
 _OTHER_FORMATS = {
     r"(?i)\s*<(\?xml|!doctype|html|table)\b": "HTML or XML: save it as CSV",
     r'\s*\[?\s*\{\s*"[^"]*"\s*:': "JSON, not CSV",
@@ -89,11 +86,6 @@ class _Row:
         return self.first_line == other.last_line + 1
 
 
-def is_total(label: str) -> bool:
-    """Return whether a cell has the word with which a row of sums starts."""
-    return label[:1].isalpha() and len(label) < 30 and bool(_TOTAL.fullmatch(label))
-
-
 def layout_of(
     lines: Sequence[str],
     delimiter: str | None = None,
@@ -115,8 +107,10 @@ def layout_of(
         if lines and re.match(pattern, lines[0][:200]):
             raise UnreadableText(f"the file is {what}")
     has_header = bool(header_line) or not columns
-    delimiter = delimiter or _delimiter(lines, skipped, bool(header_line) or not has_header, notes)
-    if not (rows := _rows(lines, skipped, delimiter)):
+    split = cache(partial(_rows, lines, skipped))
+    starts_table = bool(header_line) or not has_header
+    delimiter = delimiter or _delimiter("".join(lines), split, starts_table, notes)
+    if not (rows := split(delimiter)):
         if header_line and lines:
             raise UnreadableText(f"header_line is {header_line}, but the file ends before a header")
         return None
@@ -180,21 +174,22 @@ def _usual(numbers: Iterable[int]) -> int:
     return max(counts, key=lambda number: (counts[number], number))
 
 
-def _delimiter(lines: Sequence[str], skipped: int, starts_table: bool, notes: list[str]) -> str:
-    samples = {one: _rows(lines, skipped, one) for one in _DELIMITERS}
-    scores = {one: _fitness(rows, starts_table) for one, rows in samples.items()}
+def _delimiter(
+    text: str, split: Callable[[str], list[_Row]], starts_table: bool, notes: list[str]
+) -> str:
+    scores = {one: _fitness(split(one) if one in text else [], starts_table) for one in _DELIMITERS}
     top = max(scores.values())
     rivals = [one for one in _DELIMITERS if scores[one] == top]
     # A spreadsheet whose delimiter is the semicolon does not quote the commas of a single column.
-    has_decimals = rivals == [","] and all(row.values for row in samples[";"][1:_JUDGED_ROWS])
-    if not any(top) or (has_decimals and len(samples[","][0].cells) == 1):
-        unused = (one for one in ",;\t|" if all(len(row.cells) == 1 for row in samples[one]))
+    has_one_name = rivals == [","] and len(split(",")[0].cells) == 1
+    if not any(top) or (has_one_name and all(row.values for row in split(";")[1:_JUDGED_ROWS])):
+        unused = (one for one in ",;\t|" if all(len(row.cells) == 1 for row in split(one)))
         return next(unused, ",")
     if len(rivals) == 1:
         return rivals[0]
     best = max(
         rivals,
-        key=lambda one: sum(len(r.cells[i]) for r in samples[one][:_JUDGED_ROWS] for i in r.values),
+        key=lambda one: sum(len(r.cells[i]) for r in split(one)[:_JUDGED_ROWS] for i in r.values),
     )
     other = next(one for one in rivals if one != best)
     notes.append(f"is split at {best!r}, though {other!r} fits too: set delimiter if that is wrong")

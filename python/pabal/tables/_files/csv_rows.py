@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field
 from json.encoder import encode_basestring
 from operator import itemgetter
@@ -13,7 +15,8 @@ from pabal._base.plurals import counted
 from pabal.tables._files.cell_formats import looks_like
 from pabal.tables._files.cell_types import Column
 from pabal.tables._files.csv_cells import Cells, OpenQuote, Splitter, is_blank
-from pabal.tables._files.csv_layout import Layout, is_total, layout_of
+from pabal.tables._files.csv_layout import layout_of
+from pabal.tables._files.csv_totals import is_total, sums_up
 from pabal.tables._files.file_rows import BadRow, FileRows, Writer, check_types
 from pabal.tables._files.text_lines import LineReader, Place, UnreadableText, WrongEncoding
 
@@ -104,7 +107,8 @@ class CsvRows(FileRows):
         self.header = self.layout.header if self.layout else []
         self._unnamed = self.layout.unnamed if self.layout else []
         self._texts = {at for at, name in enumerate(names) if form.types.get(name) == "text"}
-        self._totals = form.totals
+        self._form = form
+        self._data_labels: set[str] = set()  # They read like totals, but their numbers are no sums.
         self._short_line = 0  # The first one that lacks cells.
 
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Cells | BadRow]:
@@ -138,7 +142,7 @@ class CsvRows(FileRows):
                     first = (cells[0] or "").strip(_PADDING)
                     is_usual = len(cells) == width and first not in ("", first_name)
                     is_usual = is_usual and None not in map(cells.__getitem__, required)
-                    if (is_usual and not is_total(first)) or self._is_row(cells, layout, number):
+                    if (is_usual and not is_total(first)) or self._is_row(cells, reader, number):
                         yield cells
             except OpenQuote as error:
                 if is_complete or sum(map(len, taken)) > reader.max_line_bytes:
@@ -154,7 +158,9 @@ class CsvRows(FileRows):
         is_skipped = is_blank(cells) or is_total((cells[0] or "").strip(_PADDING))
         return len(cells) < named and not is_skipped
 
-    def doubtful_rows(self, block: _core.CsvBlock, samples: Sequence[str]) -> list[int]:
+    def doubtful_rows(
+        self, block: _core.CsvBlock, samples: Sequence[str] | None = None
+    ) -> list[int]:
         """Return the rows that may be no data. ``samples`` are those of the first column."""
         assert self.layout
         first_name = self.layout.header[0]
@@ -164,6 +170,7 @@ class CsvRows(FileRows):
             if (label := cell.strip(_BLANKS)) in ("", first_name) or is_total(label)
         }
         if 0 in self.layout.typed:  # A remark has text there, and lacks a required cell.
+            samples = block.samples([0])[0] if samples is None else samples
             if len(samples) > _SAMPLE_LINES:  # Finding the gaps costs less than judging them all.
                 required = [at for at in self.layout.required if at < len(self.columns)]
                 rows = zip(*map(block.column, [0, *required]), strict=True)
@@ -171,13 +178,14 @@ class CsvRows(FileRows):
             doubtful.update(cell for cell in set(samples) if not looks_like(cell))
         return block.rows_with([first_name, *doubtful])
 
-    def is_plain_row(self, cells: Cells) -> bool:
-        """Return whether a row is data, or raise a `ValueError`."""
-        assert self.layout
-        return self._is_row(cells, self.layout, 0)
+    def is_plain_row(self, cells: Cells, reader: LineReader) -> bool:
+        """Return whether a row of the reader's file is data, or raise a `ValueError`."""
+        return self._is_row(cells, reader, 0)
 
-    def _is_row(self, cells: Cells, layout: Layout, number: int) -> bool:
+    def _is_row(self, cells: Cells, reader: LineReader, number: int) -> bool:
         """Give a row a cell for each column; return False if it is to be skipped."""
+        layout = self.layout
+        assert layout
         width, given = len(layout.names), len(cells)
         named = width if not layout.unnamed else len(layout.header)
         if is_blank(cells) and ("" not in cells or given != width):
@@ -187,28 +195,28 @@ class CsvRows(FileRows):
             return False  # Files that were joined repeat their header.
         if given == 1 < named or not is_blank(cells[width:]):
             raise ValueError(f"expected {counted(named, 'cell')}, not {given}")
-        if not self._is_data(dict(filter(itemgetter(1), enumerate(texts))), layout, number):
+        if not self._is_data(dict(filter(itemgetter(1), enumerate(texts))), reader, number):
             return False
         if given < named:
             self._short_line = self._short_line or number
         cells[:] = [*cells, *[None] * width][:width]
         return True
 
-    def _is_data(self, filled: dict[int, str], layout: Layout, number: int) -> bool:
+    def _is_data(self, filled: dict[int, str], reader: LineReader, number: int) -> bool:
         """Return False for a total to skip. Raise a `ValueError` if a row may be no data."""
-        if not filled:
+        if not filled or (layout := self.layout) is None:
             return True
         (start, label), *others = filled.items()
         missing = [index for index in layout.required if index not in filled]
         if not (missing or is_total(label)) or start in self._texts:
             return True
         if is_total(label) and {looks_like(text) for _, text in others} == {"number"}:
-            if self._totals is None:
+            if self._form.totals is None and (missing or self._labels_a_sum(label, start, reader)):
                 raise UnreadableText(
                     f"line {number} looks like a total, since it starts with {label!r}: set "
                     'totals="skip" to leave such rows out, or totals="keep" if they are data'
                 )
-            return self._totals == "keep"
+            return self._form.totals != "skip"
         lacks_first = bool(missing) and missing[0] < start
         typed = [
             filled[index]
@@ -222,6 +230,19 @@ class CsvRows(FileRows):
                 "remove it, or give that column the type text"
             )
         return True
+
+    def _labels_a_sum(self, label: str, column: int, reader: LineReader) -> bool:
+        """Return whether the first row of the file with a label sums up other rows."""
+        if label in self._data_labels:
+            return False
+        keeping = copy(self)
+        keeping._form = CsvFormat(totals="keep")
+        with reader.again() as other, suppress(UnreadableText):  # The caller gets to that fault.
+            rows = (row for row in keeping.rows(other, is_complete=True) if isinstance(row, list))
+            if sums_up(rows, lambda row: (row[column] or "").strip(_PADDING) == label):
+                return True
+        self._data_labels.add(label)
+        return False
 
     def observe(self, rows: Sequence[Cells]) -> None:
         self.observe_columns(zip(*rows, strict=True))

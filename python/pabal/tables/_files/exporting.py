@@ -6,7 +6,6 @@ The rows wait in a temporary file until their columns and their order are known.
 from __future__ import annotations
 
 import codecs
-import io
 import shutil
 from collections.abc import Callable, Iterable
 from itertools import chain
@@ -16,6 +15,7 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from pabal._base.libraries import library
+from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._reading.frame_reading import FrameReader
 from pabal.tables._rows.arrow_types import pa, pc
 
@@ -72,7 +72,9 @@ def write_csv(path: Path, schema: Any, tables: Iterable[Any], encoding: str = "u
             )
     encoder = codecs.getincrementalencoder(encoding)()
     with pa.output_stream(path) as file:
-        for lines in chain([_csv(schema.empty_table(), has_header=True)], map(_lines, tables)):
+        for lines in chain(
+            [_csv(schema.empty_table(), has_header=True)], map_ahead(_lines, tables)
+        ):
             try:
                 file.write(lines if encoding == "utf-8" else encoder.encode(lines.decode()))
             except UnicodeEncodeError as error:
@@ -83,9 +85,9 @@ def write_csv(path: Path, schema: Any, tables: Iterable[Any], encoding: str = "u
 
 
 def _csv(table: Any, *, has_header: bool = False) -> bytes:
-    csv, lines = library("pyarrow.csv", "pyarrow"), io.BytesIO()
-    csv.write_csv(table, lines, csv.WriteOptions(include_header=has_header))
-    return lines.getvalue()
+    csv, lines = library("pyarrow.csv", "pyarrow"), pa.BufferOutputStream()
+    csv.write_csv(table, lines, csv.WriteOptions(include_header=has_header, batch_size=4096))
+    return bytes(lines.getvalue())
 
 
 def _lines(table: Any) -> bytes:

@@ -11,11 +11,13 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pabal import _core
+from pabal._base.arguments import INT64
 from pabal._base.notices import warn
 from pabal.tables._files.csv_blocks import read_csv
 from pabal.tables._files.csv_rows import CsvFormat
 from pabal.tables._files.file_rows import JsonRows
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
+from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._frame_marks import marked
 from pabal.tables._rows.changes import Headers
 from pabal.tables._rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, type_named
@@ -66,7 +68,7 @@ def _whole_text(reader: LineReader) -> str:
 
 def _chunks_of_json(path: Path, reader: LineReader, recipe: Recipe) -> Iterator[Chunk]:
     try:
-        count = sum(map(len, _json_objects(reader, recipe)))
+        count = sum(map(len, _json_objects(reader, recipe, most=1)))
     except ValueError:  # Python names the line, or reads what the core leaves to it.
         for index, row in enumerate(JsonRows({}).all_rows(reader)):
             recipe.check_metadata(row)
@@ -93,12 +95,15 @@ def _chunks_of_json(path: Path, reader: LineReader, recipe: Recipe) -> Iterator[
         start += len(values)
 
 
-def _json_objects(reader: LineReader, recipe: Recipe) -> Iterator[list[bytes]]:
-    """Yield the lines as compact JSON, or raise a `ValueError` if the core refuses one."""
+def _json_objects(reader: LineReader, recipe: Recipe, most: int = INT64) -> Iterator[list[bytes]]:
+    """Yield the lines as compact JSON, or raise a `ValueError` if the core refuses one.
+
+    All lines are checked, but only the first ``most`` of each batch are yielded.
+    """
     required = [name for name in (*recipe.key_fields, recipe.timestamp) if name is not None]
     reader.seek(Place())
-    for text in reader.texts():
-        if (objects := _core.json_objects(text, required)) is None:
+    for objects in map_ahead(lambda text: _core.json_objects(text, required, most), reader.texts()):
+        if objects is None:
             raise ValueError("a line is not a plain JSON object with the required fields")
         if objects:
             recipe.check_metadata(from_json(objects[0]))

@@ -1,4 +1,4 @@
-"""Reads the lines of a file with any line end, in UTF-8 or in the encoding that the user names.
+"""Reads the lines of a file with any line end, in UTF-8 or in a marked or named encoding.
 
 The file may be huge, a pipe, or still growing, so a reader knows its position in bytes.
 """
@@ -10,7 +10,8 @@ import gzip
 import re
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from copy import copy
 from functools import partial
 from io import BufferedIOBase, BufferedReader
 from itertools import chain
@@ -34,7 +35,7 @@ _WIDE = ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
 # Files that are said to be in EUC-KR have the further syllables of Windows too.
 _CODECS = {"euc_kr": "cp949", "utf-16": "utf-16-le", "utf-32": "utf-32-le"}
 # The lines of UTF-16 cannot even be split as those of UTF-8, although each byte may be valid there.
-_WIDE_START = re.compile(rb"(\xff\xfe|\xfe\xff)[^\n]*\n?\0|\0?([\t-\xff]\0){4}")
+_WIDE_START = re.compile(rb"(\xff\xfe|\xfe\xff|\0\0\xfe\xff)[^\0]*\0|\0?([\t-\xff]\0){4}")
 _CONVERT = "not text: load it as a data frame, or convert it to CSV"
 # Patterns for the start of a file. A text may start with ORC or Obj too, and Hive separates its
 # fields with \x01.
@@ -104,11 +105,15 @@ def check_encoding(name: str | None) -> None:
 def _encoding_of(head: bytes, named: str | None) -> tuple[str, bytes]:
     """Return the codec for the lines of a file, and the file's byte order mark."""
     name = codecs.lookup(named or "utf-8").name.removesuffix("-sig")
-    for marked in ("utf-8", *(one for one in _WIDE if one.startswith(name))):
+    is_wide = _WIDE_START.match(head)
+    for marked in (
+        "utf-8",
+        *(one for one in _WIDE if one.startswith(name) or (is_wide and not named)),
+    ):
         if head.startswith(mark := "\N{BYTE ORDER MARK}".encode(marked)):
             return marked, mark
     name = _CODECS.get(name, name)
-    if name not in _WIDE and _WIDE_START.match(head):
+    if name not in _WIDE and is_wide:
         raise WrongEncoding(1, name)
     return name, b""
 
@@ -121,7 +126,7 @@ class LineReader:
     file : binary file
         At its start.
     encoding : str, optional
-        By default UTF-8, with or without a byte order mark.
+        By default UTF-8, unless a byte order mark shows UTF-16 or UTF-32.
     max_line_bytes : int
         A longer line raises `UnreadableText`.
 
@@ -182,6 +187,16 @@ class LineReader:
                 self._checksum = zlib.crc32(end, self._checksum)
                 return True
         return last == self._cr or len(after) < width
+
+    @contextmanager
+    def again(self) -> Iterator[LineReader]:
+        """Lend the file to another reader, which starts at the first line."""
+        position = self._file.tell()
+        try:
+            (other := copy(self)).seek(Place())
+            yield other
+        finally:
+            self._file.seek(position)
 
     def lines(self, *, is_complete: bool = True) -> Iterator[bytes]:
         """Yield the lines with their ends; one without an end only if the file is complete."""
