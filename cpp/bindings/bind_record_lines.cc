@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "bindings/bind.h"
+#include "bindings/record_list.h"
 #include "bindings/record_object.h"
 #include "columns/json_syntax.h"
 #include "columns/numbers.h"
@@ -102,12 +103,14 @@ bool append_dumped_headers(const client::FetchedBatch& batch, const client::Reco
 
 // A field is the text before it, its `LineField` or -1, and a function of the record, its key and
 // its value, for what is not written here. With `shown`, the first records get its keys and values.
+// Returns the line of each `Record` in a list, but all lines of a `RecordList` as one item.
 py::list record_lines(
-    const py::list& records, const std::vector<std::tuple<std::string, int, py::function>>& fields,
-    std::string_view suffix,
+    const py::object& records,
+    const std::vector<std::tuple<std::string, int, py::function>>& fields, std::string_view suffix,
     const std::optional<std::vector<std::pair<PrintedPart, PrintedPart>>>& shown) {
     py::list lines;
     std::string line;
+    std::size_t index = 0;
     const auto append_number = [&line](std::int64_t number) {
         std::array<char, columns::max_number_bytes> digits;
         line += std::string_view(digits.data(), columns::write_integer(digits.data(), number));
@@ -116,13 +119,12 @@ py::list record_lines(
         if (!part) return py::none();
         return py::bytes(*part);
     };
-    for (std::size_t index = 0; index < (shown ? shown->size() : records.size()); ++index) {
-        const py::object record = records[index];
-        const auto [batch, parts] = record_parts(record);
-        const auto [key, value] = shown ? (*shown)[index]
+    const auto append_line = [&](const client::FetchedBatch* batch,
+                                 const client::RecordParts& parts, auto record) {
+        if (shown && index == shown->size()) return false;
+        const auto [key, value] = shown ? (*shown)[index++]
                                         : std::pair(printed_part(parts.key, parts.key_size),
                                                     printed_part(parts.value, parts.value_size));
-        line.clear();
         for (const auto& [prefix, field, otherwise] : fields) {
             const std::size_t start = (line += prefix).size();
             bool is_done = true;
@@ -142,9 +144,24 @@ py::list record_lines(
             }
             if (is_done) continue;
             line.resize(start);
-            line += otherwise(record, object_of(key), object_of(value)).cast<std::string>();
+            line += py::cast<std::string>(otherwise(record(), object_of(key), object_of(value)));
         }
-        lines.append(py::bytes(line += suffix));
+        line += suffix;
+        return true;
+    };
+    if (py::isinstance<RecordList>(records)) {
+        const auto& list = records.cast<const RecordList&>();
+        line.reserve(list.size_bytes());
+        list.for_each([&](const SlicedRecord& one) {
+            append_line(one.slice->batch.get(), one.parts, [&one] { return one.object(); });
+        });
+        lines.append(py::bytes(line));
+        return lines;
+    }
+    for (const py::handle record : records) {
+        const auto [batch, parts] = record_parts(record);
+        line.clear();
+        if (append_line(batch, parts, [record] { return record; })) lines.append(py::bytes(line));
     }
     return lines;
 }

@@ -93,9 +93,12 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
     command = next((word for word in words if not word.startswith("-")), "")
     # Only the help and the errors of `pabal` itself list the other commands.
     is_alone = command in _COMMANDS and command == words[0]
+    if owns_process:
+        gc.disable()  # The modules stay until the exit, so the collector need not visit them.
     options = _parser(command, is_alone=is_alone).parse_args(words)
     if owns_process:
-        gc.freeze()  # The modules stay until the exit, so the collector need not visit them.
+        gc.freeze()
+        gc.enable()
     if options.version:
         from pabal._base.version import version_line
 

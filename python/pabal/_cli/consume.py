@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sys
 from argparse import Namespace
+from itertools import compress
 
 from pabal._base.arguments import INT64
 from pabal._base.display import progress_line
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
-from pabal._cli.clients import add_consumer_options, open_consumer
 from pabal._cli.connection import user_errors
+from pabal._cli.consumers import add_consumer_options, open_consumer
 from pabal._cli.parser import CommandParser, count
 from pabal._cli.record_lines import Shown, formatter
 from pabal._cli.record_output import print_bytes, print_polled
@@ -20,7 +21,8 @@ from pabal._cli.text_serializers import (
     printed_part,
     registry_of,
 )
-from pabal._client.consuming.consumer import poller_of
+from pabal._client.consuming.consumer import Consumer, poll_list, poller_of
+from pabal._core import RecordList
 from pabal._protocol.positions import bounds, times_between
 from pabal._protocol.records import Record
 from pabal.admin._reset import Shift, parse_place
@@ -96,32 +98,28 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
     count = 0
     with open_consumer(options) as (consumer, end), progress_line(sys.stdout) as show:
         poller, last_records = poller_of(consumer), monotonic()
-        # A group expels a member whose reader takes too long for the records of one poll.
-        most = _MOST if poller.group is None else poller.max_poll_records
         while options.count is None or count < options.count:
-            wanted = None if options.count is None else options.count - count
+            wanted = INT64 if options.count is None else options.count - count
             read_before = sieve.read_count
-            if options.where is not None and options.group is None:
-                runs = sieve.poll(consumer, _WAIT)
-                records = [record for run in runs for record in run.records]
-            else:  # A group must not read beyond the last record that is printed.
-                records = consumer.poll(timeout=_WAIT, limit=min(most, wanted or most))
-                sieve.read_count += len(records)
-                if options.where is not None:
-                    records = list(filter(sieve.matches, records))
+            records = _polled(consumer, sieve, options, wanted)
             if options.since is not None or options.until is not None:
-                records = [one for one in records if one.timestamp in times and one.offset < stop]
+                mask = [one.timestamp in times and one.offset < stop for one in records]
+                if isinstance(records, RecordList):
+                    records = records.select(mask)
+                else:
+                    records = list(compress(records, mask))
             if records and options.where is not None:
                 with user_errors():
                     sieve.check_names()
-            records = records[:wanted]
+            if isinstance(records, RecordList):
+                records = records.take(wanted)
             shown: list[Shown] | None = None
             try:
                 if registry or options.key_deserializer or options.value_deserializer:
                     shown = []
                     shown += (_deserialized(record, options, decoders) for record in records)
             finally:  # The records before one that cannot be read are printed.
-                if poller.group is None:  # It commits nothing, so need not count.
+                if isinstance(records, RecordList):  # Without a group, nothing is committed.
                     print_bytes(b"".join(lines_of(records, shown)))
                 else:
                     print_polled(consumer, records, lines_of(records, shown))
@@ -139,6 +137,25 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     f"within {options.timeout:g} s"
                 )
                 raise TimeoutError(poller.core.outages.explain(late))
+
+
+def _polled(
+    consumer: Consumer, sieve: Sieve, options: Namespace, wanted: int
+) -> list[Record] | RecordList:
+    """Return the next matches. Only a group needs an object for each, to count what is printed."""
+    if (poller := poller_of(consumer)).group is not None:
+        # A group must not read beyond the last record that is printed, and expels a member whose
+        # reader takes too long for the records of one poll.
+        polled = consumer.poll(timeout=_WAIT, limit=min(wanted, poller.max_poll_records))
+        sieve.read_count += len(polled)
+        return list(filter(sieve.matches, polled)) if options.where is not None else polled
+    if options.where is None:
+        sieve.read_count += len(records := poll_list(consumer, _WAIT, min(wanted, _MOST)))
+        return records
+    records = RecordList()
+    for run in sieve.poll(consumer, _WAIT):
+        records.extend(run.records)
+    return records
 
 
 def _deserialized(record: Record, options: Namespace, decoders: dict[str, Decoder]) -> Shown:

@@ -15,13 +15,9 @@ from typing import Any
 
 from pabal._base.display import progress_line
 from pabal._base.plurals import counted
-from pabal._cli.clients import (
-    add_consumer_options,
-    add_producer_options,
-    open_consumer,
-    open_producer,
-)
+from pabal._cli.consumers import add_consumer_options, open_consumer
 from pabal._cli.parser import CommandParser, count, rate, record_size
+from pabal._cli.producers import add_producer_options, open_producer
 from pabal._cli.terminal import print_json
 from pabal.errors import PabalError
 

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any, cast
 from pabal import _core
 from pabal._base.display import progress_line
 from pabal._base.plurals import counted
-from pabal._cli.clients import add_producer_options, given_settings, open_producer
+from pabal._cli.clients import given_settings
 from pabal._cli.connection import connected, security_settings, servers_of, user_errors
 from pabal._cli.line_sender import Lines, LineSender, runs_of
 from pabal._cli.parser import CommandParser, partition
+from pabal._cli.producers import add_producer_options, open_producer
 from pabal._cli.terminal import print_json
 from pabal._cli.text_serializers import (
     add_registry_option,

@@ -36,8 +36,10 @@ _JSON = (
 )
 
 
-def formatter(form: str | None) -> Callable[[list[Record], list[Shown] | None], list[bytes]]:
-    """Return what makes the line of each record. Keys and values keep their bytes."""
+def formatter(
+    form: str | None,
+) -> Callable[[list[Record] | _core.RecordList, list[Shown] | None], list[bytes]]:
+    """Return what makes the lines of records. Keys and values keep their bytes."""
     template = "{value}" if form is None else _JSON if form == "json" else _checked(form)
     fields: list[tuple[bytes, int, Callable[[Record, bytes | None, bytes | None], bytes]]] = []
     text = b""
