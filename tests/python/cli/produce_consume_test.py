@@ -158,7 +158,7 @@ def test_input_may_have_a_byte_order_mark(
     run: Run, pabal_topic: pabal.Topic, encoding: str
 ) -> None:
     data = "\ufeffann:Käse\r\nbob:上\r\n".encode(encoding)
-    run(f"produce {pabal_topic.name} -K : --encoding {encoding[:6]}", data)
+    run(f"produce {pabal_topic.name} -K :", data)
     assert run(f"consume {pabal_topic.name} --format {{key}}={{value}}") == "ann=Käse\nbob=上\n"
 
 

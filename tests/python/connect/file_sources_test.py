@@ -58,7 +58,7 @@ SAVED = {
     "two marks": ("\N{BYTE ORDER MARK}" + CLEAN).encode("utf-8-sig"),
     "gzip": gzip.compress(CLEAN.encode()),
 }
-NEEDED = {name: {"encoding": name} for name in ("utf-16", "utf-16-be", "cp1252", "mac_roman")}
+NEEDED = {name: {"encoding": name} for name in ("utf-16-be", "cp1252", "mac_roman")}
 NEEDED["total"] = {"totals": "skip"}
 
 
@@ -305,8 +305,8 @@ def test_a_file_that_is_saved_in_another_way_gives_only_its_new_rows(path: Path)
 @pytest.mark.parametrize(
     ("rest", "cause", "settings"),
     [
-        ("Plzeň,2\n".encode("cp1250"), "line 3 is not UTF-8", {"encoding": "cp1250"}),
-        (b"Total,2\n", "line 3 looks like a total", {"totals": "keep"}),
+        ("Plzeň,1\n".encode("cp1250"), "line 3 is not UTF-8", {"encoding": "cp1250"}),
+        (b"Total,1\n", "line 3 looks like a total", {"totals": "keep"}),
     ],
 )
 def test_a_file_waits_at_a_doubtful_row_and_goes_on_there(path, rest, cause, settings) -> None:
@@ -316,7 +316,7 @@ def test_a_file_waits_at_a_doubtful_row_and_goes_on_there(path, rest, cause, set
     assert cause in reader.status["problems"][path.name]
     assert not reader.rejected
     (mended := csv_reader(path, **settings)).offset = reader.offset
-    assert ids(mended) == [2, 3]
+    assert ids(mended) == [1, 3]
 
 
 def poller(source):

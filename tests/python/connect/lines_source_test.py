@@ -78,7 +78,7 @@ def test_any_line_end_and_mark_give_the_same_lines(path: Path, encoding: str) ->
 
 @pytest.mark.parametrize(
     ("data", "encoding", "line"),
-    [("tea\nmilk\n".encode("utf-16"), None, 1), (b"tea\nmilk\n\x81\n", "cp1252", 3)],
+    [("tea\nmilk\n".encode("utf-16-le"), None, 1), (b"tea\nmilk\n\x81\n", "cp1252", 3)],
 )
 def test_a_file_waits_at_a_line_in_another_encoding(path: Path, data, encoding, line) -> None:
     path.write_bytes(data)

@@ -856,10 +856,10 @@ def poller_of(consumer: Consumer) -> Poller:
     return consumer._poller
 
 
-def poll_list(consumer: Consumer, timeout: float) -> _core.RecordList:
+def poll_list(consumer: Consumer, timeout: float, most: int | None = None) -> _core.RecordList:
     """Poll a consumer without a group for records that the core can decode."""
     poller, caller = consumer._poller, ThreadWorker(threading.current_thread())
-    return consumer._take(poller.poll(poller.take_list, timeout, None, caller))
+    return consumer._take(poller.poll(poller.take_list, timeout, most, caller))
 
 
 def runs_of(consumer: Consumer) -> ConsumerRuns:

@@ -15,6 +15,7 @@ from . import replicas as replicas
 from . import routes as routes
 from . import security as security
 from . import shares as shares
+from . import topic_notices as topic_notices
 from . import topics as topics
 from . import transactions as transactions
 from .client import Client as Client

@@ -430,7 +430,7 @@ class CsvSource(_FileSource, CsvFormat):
         The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``. In such
         columns, ``($5.00)`` is -5.00, ``12%`` is 0.12, and two-digit years are from 1969 to 2068.
     encoding : str, optional
-        The encoding of the files; by default UTF-8, with or without a byte order mark. At a line
+        The encoding of the files; by default UTF-8, or what a byte order mark shows. At a line
         with other bytes, the file waits under ``problems``.
     settle_seconds : float, optional
         A last row without a line end is sent once its file has not changed for this many seconds.
@@ -455,7 +455,7 @@ class CsvSource(_FileSource, CsvFormat):
         The cells that are null in every column, besides empty ones. By default ``NA``, ``NULL``
         and the like, but only among numbers, times or truth values.
     totals : {"skip", "keep"}, optional
-        What to do with a row such as ``Total,45``. Without it, the file waits at that row.
+        What to do with a row such as ``Total,45``. Without it, the file waits at such a sum.
 
     Examples
     --------
