@@ -1,6 +1,6 @@
 // Keeps Kafka's log-start-offset-checkpoint of each log directory current while the broker runs, so
-// that Kafka serves no deleted records if it is started after a crash. pabal itself relies on the
-// store. Each shard's Partitions owns one; that of the first shard writes the files.
+// that Kafka serves no deleted records if it is started after a crash. pabal reads it then only if
+// its store is lost. Each shard's Partitions owns one; that of the first shard writes the files.
 #pragma once
 
 #include <cstddef>

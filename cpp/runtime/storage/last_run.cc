@@ -32,6 +32,7 @@ struct LastRun::Contents {
     std::vector<io::DirectoryEntry> entries;
     CheckpointFiles files;
     CheckpointsByName of_futures;
+    OffsetsByName log_starts;  // After a crash.
     IoStatus status;
 
     std::vector<std::string> journals;  // One for each shard that needed one.
@@ -93,6 +94,15 @@ io::Task<Status> LastRun::load() {
         }
         in_store_ = std::move(*loaded);
     }
+    // If the store is lost, only Kafka's file knows which records are deleted. After a crash, that
+    // file has no checksum, so a store with checkpoints is trusted instead.
+    for (const auto& each : all) {
+        for (const auto& [name, start] : each.log_starts) {
+            const auto found = found_.find(name);
+            const bool is_here = found != found_.end() && found->second.directory == each.directory;
+            if (is_here && in_store_.empty()) in_files_[name].log_start_offset = start;
+        }
+    }
     co_await replay_journals(&all);
     usable = check();
     if (usable.ok() && !deleted_.empty())
@@ -117,6 +127,8 @@ void LastRun::read(LogDirectory* directory, Contents* contents) const {
             std::ranges::none_of(contents->entries, is_partition))
             return clear_checkpoint_files(disk, directory->path);
         if (files.clean_shutdown) return {};
+        if (auto starts = read_log_starts(disk, directory->path); starts.ok())
+            contents->log_starts = std::move(*starts);
         // A killed process may have moved replicas, whose new names are relied upon from now on.
         if (storage_->directories.all().size() > 1) return disk.sync_directory(directory->path);
         return {};

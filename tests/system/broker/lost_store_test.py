@@ -40,6 +40,29 @@ def test_the_journal_is_not_replayed_into_compacted_segments(fate: str) -> None:
             assert [record.offset for record in read(consumer, 4)] == [5, 6, 7, 8]
 
 
+@pytest.mark.parametrize("fate", ["deleted", "overwritten"])
+def test_deleted_records_stay_deleted(fate: str) -> None:
+    with pabal.Cluster() as cluster:
+        broker = cluster.brokers[0]
+        for name in ("people", "renewed"):
+            cluster.create_topic(name).write(["ann", "bob", "eve"])
+        with cluster.admin() as admin:
+            admin.delete_records({("people", 0): 2, ("renewed", 0): 2})
+            admin.delete_topic("renewed")
+        cluster.create_topic("renewed").write(["joe"])
+        for loses_store in (True, False, True):
+            broker.kill()
+            store = broker.directory / "__cluster_metadata-0" / "pabal-store"
+            for path in store.iterdir() if loses_store else ():
+                path.write_bytes(b"garbage")
+            if loses_store and fate == "deleted":
+                shutil.rmtree(store)
+            broker.start()
+            for name, first in (("people", 2), ("renewed", 0)):
+                with cluster.consumer(name, auto_offset_reset="earliest") as consumer:
+                    assert [record.offset for record in read(consumer, 1)] == [first]
+
+
 def harmed(content: bytes) -> Iterator[tuple[str, bytes | None]]:
     yield "missing", None
     if content:
