@@ -21,7 +21,7 @@ constexpr auto longest_disk_work = std::chrono::seconds(5);
 }  // namespace
 
 // Running every check on three brokers takes about four seconds for each day, in which clients and
-// elections make progress. An advance waits no longer than that.
+// elections make progress. An advance waits no longer than that for unrest.
 Advance::Advance(Duration by)
     : left(by), patience(Duration::nanoseconds(by.to_nanoseconds() / 20'000)) {}
 
@@ -96,9 +96,11 @@ Instant PolicyTime::next_step(Instant standing, Instant end, Advance* advance) {
     Duration longest = all.moved ? io::longest_unrest : Duration();
     on_each_shard(
         [&](Shard* shard) { longest = std::max(longest, shard->checks().longest_hold()); });
+    // A hold that asks for more than any unrest gets it, however short the advance is.
+    const bool may_wait = longest > io::longest_unrest || advance->patience > Duration();
     if (longest == Duration()) {
         advance->unrest = Duration();
-    } else if (advance->unrest < longest && advance->patience > Duration()) {
+    } else if (advance->unrest < longest && may_wait) {
         const auto pause = std::clamp<std::int64_t>(advance->unrest.to_milliseconds() / 4, 1, 50);
         std::this_thread::sleep_for(std::chrono::milliseconds(pause));
         const Duration waited = Shard::steady_now() - began;

@@ -127,6 +127,7 @@ public:
     // Ends all waits with NOT_COORDINATOR; later calls get the same error.
     void stop();
     bool is_stopped() const { return stopped_; }
+    Duration expiry_interval() const { return options_.expiry_interval; }
     // After stop(): ends when no task is running.
     io::Task<void> ended();
 

@@ -18,12 +18,15 @@ bool is_same(const ExpiredMembers::Connection& left, const ExpiredMembers::Conne
 
 }  // namespace
 
-ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups)
+ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups, Duration retention,
+                               Duration check_interval)
     : clock_(clock),
       groups_(groups),
+      retention_(retention),
+      check_interval_(check_interval),
       hold_(
-          clock, [this] { return !unheard_groups_.empty() && clock_->now() < awaited_until_; },
-          time_to_find_coordinator) {}
+          clock, [this] { return endangers_awaited(clock_->wall_now()); },
+          io::longest_unrest + time_to_find_coordinator) {}
 
 void ExpiredMembers::loaded() {
     if (!hold_.has_effect()) return;
@@ -32,14 +35,26 @@ void ExpiredMembers::loaded() {
         const auto summary = groups_->summary(group);
         if (summary && summary->has_members && !summary->topics.empty() &&
             !clients_.contains(group))
-            unheard_groups_.insert(group);
+            unheard_groups_.try_emplace(group);
     }
+}
+
+bool ExpiredMembers::awaits(const std::string& group) const {
+    return unheard_groups_.contains(group) && clock_->now() < awaited_until_;
+}
+
+// Looks two checks ahead, so that an advance stops at one of them and waits before the other.
+bool ExpiredMembers::endangers_awaited(WallTime then) const {
+    const WallTime soon{then.milliseconds + 2 * check_interval_.to_milliseconds()};
+    return std::ranges::any_of(unheard_groups_, [&](const auto& entry) {
+        const auto summary = awaits(entry.first) ? groups_->summary(entry.first) : std::nullopt;
+        return summary && !summary->has_members && summary->may_expire(soon, retention_);
+    });
 }
 
 void ExpiredMembers::heard(const std::string& group, const std::string& member,
                            const Connection& connection) {
     if (!hold_.has_effect()) return;
-    unheard_groups_.erase(group);
     std::vector<Client>& clients = clients_[group];
     const auto known = std::ranges::find_if(
         clients, [&](const Client& client) { return is_same(client.connection, connection); });
@@ -50,6 +65,8 @@ void ExpiredMembers::heard(const std::string& group, const std::string& member,
     client.has_seen_timeout = false;
     client.heard_at = clock_->now();
     client.heard_at_policy = clock_->policy_now();
+    if (const auto unheard = unheard_groups_.extract(group); unheard && unheard.mapped())
+        client.unread_topics = *unheard.mapped();
 }
 
 void ExpiredMembers::left(const std::string& group, const Connection& connection) {
@@ -61,8 +78,11 @@ void ExpiredMembers::left(const std::string& group, const Connection& connection
 }
 
 void ExpiredMembers::note_timeouts() {
-    if (clients_.empty()) return;
+    if (clients_.empty() && unheard_groups_.empty()) return;
     for (const std::string& group : groups_->due_ids(clock_->policy_now())) {
+        const auto unheard = unheard_groups_.find(group);
+        if (unheard != unheard_groups_.end() && !unheard->second)
+            unheard->second = groups_->unread_topics(group);
         const auto found = clients_.find(group);
         if (found == clients_.end()) continue;
         const std::set<std::string> unread_topics = groups_->unread_topics(group);

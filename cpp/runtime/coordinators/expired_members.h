@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -25,11 +26,15 @@ public:
     using Connection = std::weak_ptr<const void>;
 
     // `clock` and `groups` outlive this object.
-    ExpiredMembers(io::Clock* clock, const group::Shard* groups);
+    ExpiredMembers(io::Clock* clock, const group::Shard* groups, Duration retention,
+                   Duration check_interval);
 
-    // To be called when the groups are loaded. An advance then waits for their members to find
-    // this coordinator, which cannot yet tell live ones from dead ones.
+    // To be called when the groups are loaded. Until their members have found this coordinator, it
+    // cannot tell live ones from dead ones. So an advance waits before it expires their offsets.
     void loaded();
+    bool awaits(const std::string& group) const;
+    // Returns whether the checks right after that time may expire the offsets of an awaited group.
+    bool endangers_awaited(WallTime then) const;
     // To be called for each request with which a client joins a group or stays in it.
     void heard(const std::string& group, const std::string& member, const Connection& connection);
     void left(const std::string& group, const Connection& connection);
@@ -58,8 +63,11 @@ private:
 
     io::Clock* clock_;
     const group::Shard* groups_;
+    Duration retention_;
+    Duration check_interval_;
     std::map<std::string, std::vector<Client>> clients_;  // By group.
-    std::set<std::string> unheard_groups_;                // They had members when they were loaded.
+    // They had members when they were loaded. Each has its unread topics, after its first timeout.
+    std::map<std::string, std::optional<std::set<std::string>>> unheard_groups_;
     Instant awaited_until_;
     io::Hold hold_;
 };

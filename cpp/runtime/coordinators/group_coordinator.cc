@@ -127,7 +127,8 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         : CoordinatedPartition(index, std::move(log)),
           owner(coordinator),
           machine(&owner->settings_, Prng(owner->random_.next())),
-          expired_members(&owner->ports_->clock, &machine) {}
+          expired_members(&owner->ports_->clock, &machine, owner->settings_.offsets_retention,
+                          owner->topic_.expiry_interval()) {}
 
     void adopt(ReplayedState* state) override {
         if (!evicted_offsets.empty() || adopted_during_read) {
@@ -140,7 +141,7 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         if (machine.group_count() > 0) REACHED("groups-are-loaded");
     }
     std::optional<std::size_t> idle_bytes(const std::string& id) const override {
-        return machine.idle_bytes(id);
+        return expired_members.awaits(id) ? std::nullopt : machine.idle_bytes(id);
     }
     bool evict(const std::string& id) override { return machine.evict(id); }
     void begin() override {
@@ -175,7 +176,8 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         owner->topic_.sweep(shared_from_this(), {selects_expired(owner->moment().wall), change});
     }
     bool has_expired(WallTime then) const override {
-        return machine.has_expired(then, expired_members.absent());
+        return machine.has_expired(then, expired_members.absent()) ||
+               expired_members.endangers_awaited(then);
     }
     Selects selects_expired(WallTime then) const override {
         const Duration retention = owner->settings_.offsets_retention;

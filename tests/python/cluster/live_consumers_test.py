@@ -8,7 +8,6 @@ import struct
 import subprocess
 import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 
@@ -183,19 +182,28 @@ def test_an_unread_topic_loses_its_offsets_although_the_group_is_rebalancing(clu
         assert stored(cluster) == {"orders": 0}
 
 
-@pytest.mark.slow
-def test_an_advance_after_an_outage_waits_for_a_member_that_is_slow_to_return(cluster):
-    cluster.group("tills").reset("orders", to="earliest")
-    with connect(cluster) as wire:
-        member = join(wire, "orders")
-        settled(wire, "sync_group", 0, **member)
-    cluster.broker(0).restart()
-    with ThreadPoolExecutor() as pool, connect(cluster) as wire:
-        advance = pool.submit(cluster.clock.advance, days=30)
-        time.sleep(7)  # The pause between a client's attempts to connect.
-        settled(wire, "heartbeat", 0, **member)
-        advance.result()
-        assert stored(cluster) == {"orders": 0}
+@pytest.mark.parametrize(("retention", "advances"), [(7 * 24 * 60, [43_200]), (60, [45, 45])])
+def test_an_advance_after_an_outage_waits_for_a_member_that_is_slow_to_return(retention, advances):
+    config = {"offsets.retention.minutes": retention, "offsets.retention.check.interval.ms": 60_000}
+    with small_cluster(config=config) as cluster:
+        for name in ("orders", "unread"):
+            cluster.create_topic(name, config=FOREVER)
+        cluster.group("tills").reset("orders", "unread", to="earliest")
+        with connect(cluster) as wire:
+            member = join(wire, "orders")
+            settled(wire, "sync_group", 0, **member)
+        cluster.broker(0).restart()
+        eventually(lambda: stored(cluster))
+        for minutes in advances[:-1]:
+            cluster.clock.advance(minutes=minutes)
+        with ThreadPoolExecutor() as pool, connect(cluster) as wire:
+            advance = pool.submit(cluster.clock.advance, minutes=advances[-1])
+            eventually(lambda: not cluster.group("tills").members)
+            assert "orders" in stored(cluster)
+            assert not advance.done()
+            wire.ask("heartbeat", 0, **member)
+            advance.result()
+            assert stored(cluster) == {"orders": 0}
 
 
 def idle_member(cluster, protocol="classic"):
