@@ -7,6 +7,7 @@
 #include "links/group_reader.h"
 #include "metadata/links.h"
 #include "runtime/partitions/internal_topics.h"
+#include "security/text.h"
 #include "wire/describe_acls.h"
 #include "wire/describe_client_quotas.h"
 #include "wire/describe_user_scram_credentials.h"
@@ -15,6 +16,18 @@ namespace pabal::links {
 namespace {
 
 using OffsetsOfPartitions = std::map<client::NamedPartition, Result<Offset>>;
+
+// In a topic's name, it stands for any text: no ACL names it, so only a wider right covers it.
+constexpr std::string_view any_text = "0-pabal-probe";
+
+// Returns a name that a simple pattern, such as `orders` or `eu\..*`, matches.
+std::string example_of(std::string_view pattern) {
+    std::string name(pattern);
+    for (auto at = name.find(".*"); at != std::string::npos; at = name.find(".*"))
+        name.replace(at, 2, any_text);
+    std::erase(name, '\\');
+    return name;
+}
 
 // Collects the entries of one reading.
 class InventoryReading {
@@ -70,15 +83,23 @@ public:
 
     io::Task<void> read_acls() {
         constexpr std::int8_t any = 1;
+        constexpr std::int8_t topic_type = 2;
+        constexpr std::int8_t deny = 2;
+        constexpr std::int8_t prefixed = 4;
         wire::DescribeAclsRequest request;
         request.resource_type_filter = request.pattern_type_filter = any;
         request.operation = request.permission_type = any;
         const Duration timeout = ClusterReader::timeout;
         auto response = co_await reader_->brokers.call_any<wire::DescribeAclsResponse>(
             std::move(request), timeout);
+        may_hide_ = !response.ok() || response->error_code != ErrorCode::security_disabled;
         if (!is_given("ACLs", "DESCRIBE", response)) co_return;
         for (const auto& resource : response->resources) {
             for (const auto& acl : resource.acls) {
+                if (resource.resource_type == topic_type && acl.permission_type == deny) {
+                    denied_.insert(resource.resource_name +
+                                   std::string(resource.pattern_type == prefixed ? any_text : ""));
+                }
                 Lines lines;
                 lines.add("resourceType", resource.resource_type);
                 lines.add("resourceName", resource.resource_name);
@@ -89,6 +110,28 @@ public:
                 lines.add("permissionType", acl.permission_type);
                 add("acl", std::move(lines));
             }
+        }
+    }
+
+    // The source leaves topics out of its list without a word, but refuses a request by name.
+    io::Task<void> find_hidden(std::string topics) {
+        const auto pattern = metadata::TopicPattern::parse(topics);
+        std::vector<std::string> names(denied_.begin(), denied_.end());
+        for (const auto part : security::split(topics, '|')) names.push_back(example_of(part));
+        std::erase_if(names, [&](const std::string& name) {
+            return !pattern.ok() || !pattern->matches(name) || source_->topics.contains(name) ||
+                   runtime::is_internal_topic(name);
+        });
+        if (!may_hide_ || names.empty()) co_return;
+        std::optional<std::vector<std::string>> asked = std::move(names);
+        const auto seen = co_await reader_->describe(std::move(asked));
+        is_interrupted_ = !seen.ok();
+        if (is_interrupted_) co_return;
+        for (const auto& [name, topic] : seen->topics) {
+            if (topic.error != ErrorCode::topic_authorization_failed) continue;
+            Lines lines;
+            lines.add("name", name);
+            add("hidden", std::move(lines));
         }
     }
 
@@ -187,9 +230,11 @@ private:
     const SeenCluster* source_;
     std::string link_;
     std::set<std::string> linked_;  // The topics that the link has copied, or is to copy.
+    std::set<std::string> denied_;  // Topics that an ACL denies to some user.
     std::map<std::string, Lines> topics_;
     Lines errors_;
     StatusEntries entries_;
+    bool may_hide_ = false;  // The source has an authorizer.
     bool is_interrupted_ = false;
 };
 
@@ -199,9 +244,10 @@ io::Task<std::optional<Inventory>> read_inventory(ClusterReader* reader, const S
                                                   const metadata::ClusterImage* image,
                                                   std::string link, std::string topics) {
     InventoryReading reading(reader, source, std::move(link));
-    co_await reading.read_topics(image, std::move(topics));
+    co_await reading.read_topics(image, topics);
     if (!reading.is_interrupted()) co_await reading.read_offsets();
     if (!reading.is_interrupted()) co_await reading.read_acls();
+    if (!reading.is_interrupted()) co_await reading.find_hidden(std::move(topics));
     if (!reading.is_interrupted()) co_await reading.read_users();
     if (!reading.is_interrupted()) co_await reading.read_quotas();
     co_return reading.finish();

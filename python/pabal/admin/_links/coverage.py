@@ -14,7 +14,7 @@ from pabal.admin._links import memos
 from pabal.admin._links.access import AccessComparison
 from pabal.admin._links.broker_status import COPY_STATES, MOVED_STATES, Finding, Survey, name_of
 from pabal.admin._links.creation import alternatives
-from pabal.admin._links.inventory import Access, Inventory, read_access
+from pabal.admin._links.inventory import ANY_TEXT, Access, Inventory, read_access
 from pabal.admin._links.session import Changes, listed, named
 from pabal.admin._links.switch import Note, Problem, Remark
 
@@ -90,6 +90,14 @@ class Coverage:
         for name in self.inventory.topics:
             if f"deleted.{name}" in self.settings and self._is_wanted(name):
                 yield Problem(f"topic {name}: the copy was deleted here; resume it, or exclude it")
+        if memos.recall_value(self.settings, memos.RENEWAL):
+            yield Problem("a full copy has not restored its offsets and settings; resume the link")
+        if hidden := sorted(filter(self._is_wanted, self.inventory.hidden)):
+            names = listed([repr(one.replace(ANY_TEXT, ".*")) for one in hidden], ", ")
+            yield Problem(
+                f"the link skips what its user may not describe of {names}; grant that user Read "
+                "and DescribeConfigs there, or alter the link's topics or exclude"
+            )
         if self.inventory.as_of is None:
             return
         pattern = self.settings.get("topics") or ""

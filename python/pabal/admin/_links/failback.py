@@ -29,7 +29,13 @@ from pabal.admin._links.creation import change_link, either, new_link
 from pabal.admin._links.programs import forget_positions
 from pabal.admin._links.readers import programs_beyond
 from pabal.admin._links.reports import LostRecords
-from pabal.admin._links.resumption import Allowed, check_all_run, copy_again, end_stops
+from pabal.admin._links.resumption import (
+    Allowed,
+    check_all_run,
+    copy_again,
+    end_stops,
+    finish_renewal,
+)
 from pabal.admin._links.session import LinkError, Session, listed
 from pabal.admin._links.switching import abort_transactions, await_transactions, sealed
 from pabal.admin._links.truncation import Cut, lost_by, read, refuse_loss, rewinds, save, settle
@@ -253,6 +259,7 @@ class WayBack:
         # An interrupted run may have deleted a topic to copy it anew.
         if deleted := [one for one in {*self.topics} - topics if f"deleted.{one}" in settings]:
             copy_again(self.old, link, deleted)
+        finish_renewal(self.old, link)
         # Outdated topics are compared too: after an unclean election, they differ before the cut.
         found = settle(self.old, topics, {one: cuts[one] for one in cuts if one.topic not in again})
         # The old source's retention went on until now.

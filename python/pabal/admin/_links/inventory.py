@@ -19,9 +19,11 @@ from pabal._protocol.descriptions import Quota
 from pabal.admin._links.broker_status import STATE, Entry, answers_to, date_of
 from pabal.errors import KafkaError, SecurityDisabledError
 
-__all__ = ["Access", "Inventory", "SourceTopic", "read_access", "read_inventory"]
+__all__ = ["ANY_TEXT", "Access", "Inventory", "SourceTopic", "read_access", "read_inventory"]
 
 T = TypeVar("T")
+
+ANY_TEXT = "0-pabal-probe"
 
 _NOT_READ = "the brokers have not read them from the source"
 
@@ -80,6 +82,9 @@ class Inventory:
         The link's topics in which each group has offsets.
     unknown_groups : str
         Why some groups may be missing.
+    hidden : list of str
+        Names that the link's pattern matches, and that its user may not describe. In them,
+        `ANY_TEXT` stands for any text.
     """
 
     as_of: datetime | None = None
@@ -93,6 +98,7 @@ class Inventory:
             unknown=dict.fromkeys(("ACLs", "users", "quotas"), _NOT_READ)
         )
     )
+    hidden: list[str] = field(default_factory=list)
 
 
 def read_inventory(
@@ -135,6 +141,7 @@ def read_inventory(
             tuple(map(_quota, each("quota"))),
             unknown,
         ),
+        [one.text("name") for one in each("hidden")],
     )
 
 

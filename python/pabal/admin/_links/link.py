@@ -43,7 +43,7 @@ from pabal.admin._links.failback import WayBack
 from pabal.admin._links.inventory import read_inventory
 from pabal.admin._links.lag import await_sync, why_stopped
 from pabal.admin._links.reports import FailOver, LinkStatus, LostRecords, Verification
-from pabal.admin._links.resumption import Allowed, copy_again, end_stops
+from pabal.admin._links.resumption import Allowed, copy_again, end_stops, finish_renewal
 from pabal.admin._links.session import LinkError, Session, Site, listed, named
 from pabal.admin._links.status import status_of
 from pabal.admin._links.switch import Problem, texts_of
@@ -329,6 +329,7 @@ class Link(Connected):
                 session.alter_link(self.name, {"paused": None})
             found = survey(session)
             session.alter_topics({topic: {STATE: "copying"} for topic in names}, {})
+            finish_renewal(session, self.name)
             if not truncate and not skip:
                 if stops := [
                     f"{name_of(one)} has stopped: {why}"

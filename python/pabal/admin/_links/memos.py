@@ -1,22 +1,39 @@
-"""Sets that the operations of a link keep among its settings, which the brokers only store.
+"""What the operations of a link keep among its settings, which the brokers only store.
 
 A set holds digests, so that thousands of members fit into one setting.
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable
 from hashlib import blake2b
+from typing import Any
 
 from pabal.admin._links.session import Changes, Session
 
-__all__ = ["ACLS", "MINIMUM", "PROMOTED", "digest", "recall", "retain", "storing", "update"]
+__all__ = [
+    "ACLS",
+    "MINIMUM",
+    "PROMOTED",
+    "RENEWAL",
+    "digest",
+    "recall",
+    "recall_value",
+    "retain",
+    "store_value",
+    "storing",
+    "update",
+]
 
 ACLS = "memo.copied.acls."  # The ACLs that the link has created, or inherited by a reversal.
 PROMOTED = "memo.promoted."  # The topics that were promoted without a seal at the source.
 MINIMUM = "memo.copies.minimum"  # No set: with it, the brokers copy min.insync.replicas.
+RENEWAL = "memo.renewal."  # A value: what topics that are being copied anew have to get back.
 
-_PER_SETTING = 1800  # A setting has at most 32 KiB.
+# A setting has at most 32 KiB.
+_PER_SETTING = 1800
+_SETTING_BYTES = 32_000
 
 
 def digest(member: object) -> str:
@@ -49,6 +66,22 @@ def storing(settings: Changes, memo: str, digests: Collection[str]) -> dict[str,
     for index, first in enumerate(range(0, len(ordered), _PER_SETTING)):
         changes[f"{memo}{index}"] = " ".join(ordered[first : first + _PER_SETTING])
     return changes
+
+
+def recall_value(settings: Changes, memo: str) -> Any:
+    """What `store_value` has stored, or None."""
+    count = sum(key.startswith(memo) for key in settings)
+    return json.loads("".join(settings[f"{memo}{index}"] or "" for index in range(count)) or "null")
+
+
+def store_value(session: Session, link: str, memo: str, value: object) -> None:
+    """Replace a value, as JSON. None removes it."""
+    text = "" if value is None else json.dumps(value, separators=(",", ":"))
+    text = text.replace(" ", r"\u0020")  # The brokers trim each setting.
+    changes = storing(session.link(link), memo, ())
+    for index, first in enumerate(range(0, len(text), _SETTING_BYTES)):
+        changes[f"{memo}{index}"] = text[first : first + _SETTING_BYTES]
+    session.alter_link(link, changes)
 
 
 def update(

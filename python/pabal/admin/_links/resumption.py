@@ -6,11 +6,12 @@ import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pabal._client import requests
 from pabal._protocol.descriptions import TopicPartition
-from pabal.admin._links.broker_status import Survey, await_state, name_of
+from pabal.admin._links import memos
+from pabal.admin._links.broker_status import Survey, await_state, name_of, survey
 from pabal.admin._links.lag import why_stopped
 from pabal.admin._links.readers import programs_beyond
 from pabal.admin._links.reports import LostRecords
@@ -18,7 +19,14 @@ from pabal.admin._links.session import LinkError, Session, listed
 from pabal.admin._links.truncation import Cut, lost_by, rewinds, save, settle
 from pabal.errors import GroupIdNotFoundError, UnknownTopicOrPartitionError
 
-__all__ = ["Allowed", "check_all_run", "check_no_own_retention", "copy_again", "end_stops"]
+__all__ = [
+    "Allowed",
+    "check_all_run",
+    "check_no_own_retention",
+    "copy_again",
+    "end_stops",
+    "finish_renewal",
+]
 
 _OWN_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")  # No link copies them.
 
@@ -139,27 +147,59 @@ def _give_up(
 
 
 def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:
-    """Copy topics anew, and restore what their deletion takes along: offsets and own settings."""
+    """Copy topics anew. What their deletion takes along is stored first, in case of a kill."""
     if not topics:
         return LostRecords()
-    settings = {topic: session.topic_settings(topic) for topic in topics}
-    groups = []
+    finish_renewal(session, link)
+    saved: dict[str, Any] = {}
+    for topic in topics:
+        settings = session.topic_settings(topic)
+        saved[topic] = {"settings": {key: settings[key] for key in _OWN_SETTINGS}, "offsets": []}
     for listing in requests.groups.list_all(session.admin):
         if listing.state != "Empty":
             continue
         with suppress(GroupIdNotFoundError):
-            stored = requests.group_offsets.read(session.admin, listing.id)
-            if offsets := {one: at for one, at in stored.items() if one.topic in topics}:
-                groups.append((listing.id, listing.type, offsets))
+            for one, offset in requests.group_offsets.read(session.admin, listing.id).items():
+                if one.topic in saved:
+                    saved[one.topic]["offsets"].append(
+                        [listing.id, listing.type, one.partition, offset]
+                    )
+    memos.store_value(session, link, memos.RENEWAL, saved)
     copy_again(session, link, topics)
-    await_state(session, topics, "copying", is_idle=False)
-    for topic, before in settings.items():
-        now = session.topic_settings(topic)
-        if own := {key: before[key] for key in _OWN_SETTINGS if now[key] != before[key]}:
-            session.alter_topics({topic: own}, {})
-    for group, kind, offsets in groups:
-        requests.group_offsets.write(session.admin, group, offsets, share=kind == "share")
+    finish_renewal(session, link)
     return LostRecords(notes=tuple(f"topic {topic} is copied anew" for topic in topics))
+
+
+def finish_renewal(session: Session, link: str) -> None:
+    """Give the topics that are being copied anew their own settings and their groups' offsets."""
+    settings = session.link(link)
+    if (
+        not (saved := memos.recall_value(settings, memos.RENEWAL))
+        or settings.get("paused") == "true"
+    ):
+        return
+    if deleted := [topic for topic in saved if f"deleted.{topic}" in settings]:
+        copy_again(session, link, deleted)
+    # A kill before the deletion has left the old topic, in any state.
+    others = {name for name, one in survey(session).topics.items() if one.state != "copying"}
+    await_state(session, saved.keys() - others, "copying", is_idle=False)
+    in_use = {one.id for one in requests.groups.list_all(session.admin) if one.state != "Empty"}
+    offsets: dict[tuple[str, str], dict[TopicPartition, int]] = {}
+    for topic, before in saved.items():
+        now = session.topic_settings(topic)
+        if own := {key: value for key, value in before["settings"].items() if now[key] != value}:
+            session.alter_topics({topic: own}, {})
+        for group, kind, index, offset in before["offsets"]:
+            offsets.setdefault((group, kind), {})[TopicPartition(topic, index)] = offset
+    stored = requests.group_offsets.read_each(
+        session.admin, {group for group, _ in offsets}, GroupIdNotFoundError
+    )
+    for (group, kind), old in offsets.items():
+        # Since a kill, a group may have read on.
+        behind = {one: at for one, at in old.items() if stored.get(group, {}).get(one, -1) < at}
+        if behind and group not in in_use:
+            requests.group_offsets.write(session.admin, group, behind, share=kind == "share")
+    memos.store_value(session, link, memos.RENEWAL, None)
 
 
 def copy_again(session: Session, link: str, topics: Collection[str]) -> None:

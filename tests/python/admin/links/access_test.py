@@ -137,16 +137,42 @@ def test_a_user_who_may_not_see_everything(seoul, tokyo):
     with pytest.raises(LinkError, match="none that the link's user may describe"):
         link.wait_until_in_sync(strict=True)
     seoul.allow("mirror", "read", "describe_configs", topic="orders")
+    link.alter(topics="orders")
     link.wait_until_in_sync(strict=True)
     assert "ACLs, users are not compared" in link.status(patience=30).notes[0]
 
     seoul.create_topic("payments")
+    link.alter(topics=".*")
     operator = seoul.client_settings()
     for found in (
         link.verify(source_config=operator).differences,
         link.promote(source_config=operator, dry_run=True).problems,
     ):
         assert "the link does not see topic payments of the source" in str(found)
+
+
+def test_a_link_names_what_its_user_may_not_describe(seoul, tokyo):
+    seoul.allow("mirror", "read", "describe_configs", topic="orders")
+    seoul.allow("mirror", "read", "describe_configs", topic="eu.", prefixed=True)
+    login = seoul.client_settings("mirror")
+    link = tokyo.link(login.pop("bootstrap_servers"), source_config=login)
+
+    def skipped(**patterns):
+        link.alter(**patterns)
+        problems = str(link.status(patience=30).left_behind)
+        return problems.partition("may not describe of ")[2].partition(";")[0].replace("\\", "")
+
+    assert skipped(topics=".*") == "'.*'"
+    with pytest.raises(LinkError, match="may not describe"):
+        link.promote(writers_stopped=True)
+    assert skipped(topics=["orders", "payments", r"eu\..*", "us-.*"]) == "'payments', 'us-.*'"
+    assert skipped(topics=["orders", r"eu\..*"]) == ""
+
+    seoul.allow("mirror", "describe", cluster=True)
+    seoul.deny("mirror", "describe", topic="eu.salaries")
+    seoul.deny("shop", "describe", topic="eu.prices")
+    assert skipped(topics=["orders", r"eu\..*"]) == "'eu.salaries'"
+    assert skipped(exclude="eu.salaries") == ""
 
 
 def test_a_copy_without_an_authorizer(seoul):

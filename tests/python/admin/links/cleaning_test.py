@@ -7,7 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from pabal.admin._links import LinkError, drill, failback
+from pabal._client import requests
+from pabal.admin._links import LinkError, drill, failback, memos, resumption
 from pabal.admin._links.truncation import save
 from python.admin.links.clusters import small_cluster
 from python.admin.links.inspection import (
@@ -140,6 +141,43 @@ def test_the_way_back_restores_what_a_lost_update_displaced(seoul, link, policy,
     assert table(seoul) == {b"tea": "copied"}
     assert back.lost.notes == ("topic orders is copied anew",)
     assert committed(seoul, "billing") == 1
+    assert setting(seoul, "unclean.leader.election.enable") == "true"
+
+
+@pytest.mark.parametrize("step", ["copy_again", "after the deletion", "await_state"])
+@pytest.mark.parametrize("sequel", ["reverse", "resume"])
+def test_a_killed_full_copy_gets_its_offsets_and_settings_back(
+    seoul, link, monkeypatch, step, sequel
+):
+    configure(seoul, {**COMPACTED, "unclean.leader.election.enable": True})
+    send(seoul, "copied", key=b"tea")
+    link.wait_until_in_sync()
+    link.fail_over()
+    send(seoul, "lost", key=b"tea")
+    commit(seoul, "late  billing", 2)
+    monkeypatch.setattr(memos, "_SETTING_BYTES", 7)
+
+    def delete_and_die(session, *_):
+        requests.topics.delete(session.admin, "orders")
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as killed:
+        if step == "after the deletion":
+            killed.setattr(resumption, "copy_again", delete_and_die)
+        else:
+            killed.setattr(resumption, step, Mock(side_effect=KeyboardInterrupt))
+        with pytest.raises(KeyboardInterrupt):
+            link.reverse(discard=True)
+    with seoul.admin() as admin:
+        back = admin.links()["source-back"]
+        assert "has not restored its offsets" in str(back.status().left_behind)
+        if sequel == "reverse":
+            link.reverse(discard=True)
+        else:
+            back.resume(truncate=True)
+        back.wait_until_in_sync(strict=True)
+    assert table(seoul) == {b"tea": "copied"}
+    assert committed(seoul, "late  billing") == 1
     assert setting(seoul, "unclean.leader.election.enable") == "true"
 
 
