@@ -77,7 +77,7 @@ def save(
             fill_in(repository, manifest, source.unreadable)
         if since is not None:
             _note_start(manifest, since)
-        _add_access(manifest, source)
+        _add_access(manifest, source, previous)
         if (previous.number if previous else 0) != number - 1:
             manifest.remarks.notes.append(f"the manifest of backup {number - 1} is damaged")
         if previous:
@@ -247,7 +247,7 @@ def _group_names(client: Client) -> list[str]:
     return requests.configs.names(client, "group")
 
 
-def _add_access(manifest: Manifest, source: Source) -> None:
+def _add_access(manifest: Manifest, source: Source, previous: Manifest | None) -> None:
     """Add ACLs and quotas, and name what no backup has."""
     security = requests.security
 
@@ -260,7 +260,7 @@ def _add_access(manifest: Manifest, source: Source) -> None:
     if security.may_hide(source.client):
         manifest.remarks.notes.append("only the topics and groups that this user may see are saved")
         if source.selection.has_all_topics:
-            manifest.remarks.problems.extend(unseen(source))
+            manifest.remarks.problems.extend(unseen(source, previous))
     tokens = read("delegation tokens", security.describe_tokens)
     changed = _readable(manifest, "the settings of brokers", _broker_settings, source)
     for what, names in (
