@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "metadata/acls.h"
+#include "metadata/metric_names.h"
 #include "runtime/membership/controller_link.h"
 #include "wire/api_table.h"
 
@@ -30,6 +31,7 @@ Authorizer::Series& Authorizer::series_of(SeriesKey key) {
     if (series_.size() >= most_refusal_series && !series_.contains(key)) key.fill("other");
     Series& series = series_[key];
     if (!series.counter) {
+        if (!metadata::metrics_show_names(context_->config)) key = {};
         series.counter = &context_->metrics.counter(
             "pabal_authorization_refusals_total", "Operations that the authorizer refused.",
             {{"principal", key[0]}, {"address", key[1]}, {"rule", key[2]}});

@@ -71,7 +71,7 @@ io::Task<StatusEntries> Links::inventories() {
     co_return entries;
 }
 
-io::Task<void> Links::add_metrics(Metrics* metrics) {
+io::Task<void> Links::add_metrics(Metrics* metrics, bool names_topics) {
     if (watches_.empty()) co_return;
     for (const auto& [name, watch] : watches_) {
         const Sighting& seen = watch->sighting();
@@ -84,7 +84,10 @@ io::Task<void> Links::add_metrics(Metrics* metrics) {
             .set(!seen.problem.empty() + std::ranges::count_if(seen.topics, is_problem) +
                  std::ranges::count_if(seen.groups, is_problem));
     }
-    const auto statuses = co_await partitions();
+    auto statuses = co_await partitions();
+    if (!names_topics) {
+        for (PartitionStatus& each : statuses) each.topic.clear();
+    }
     add_lag_metrics(statuses, metrics);
 }
 

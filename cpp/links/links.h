@@ -25,7 +25,7 @@ public:
     io::Task<StatusEntries> status();
     // Returns the last reading of each source, and makes the links read them again.
     io::Task<StatusEntries> inventories();
-    io::Task<void> add_metrics(Metrics* metrics);
+    io::Task<void> add_metrics(Metrics* metrics, bool names_topics);
 
     // `ended` follows once calls to the controller have ended.
     void close();

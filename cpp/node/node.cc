@@ -20,6 +20,7 @@
 #include "metadata/cluster_delta.h"
 #include "metadata/cordon.h"
 #include "metadata/features.h"
+#include "metadata/metric_names.h"
 #include "node/broker_shard.h"
 #include "node/checked_clock.h"
 #include "node/foreign_data.h"
@@ -957,7 +958,7 @@ io::Task<std::string> Node::Parts::render_metrics() {
         .set(controller->active());
     add_health_metrics(config, *image, &sum);
     co_await add_directory_metrics(&sum);
-    co_await links->add_metrics(&sum);
+    co_await links->add_metrics(&sum, metadata::metrics_show_names(config));
     for (io::ShardId shard = 0; shard < shards.size(); ++shard)
         co_await first->siblings.call(shard, &BrokerShard::add_metrics, &sum);
     std::string text = sum.render() + telemetry->render();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "metadata/metric_names.h"
+
 namespace pabal::runtime {
 
 SharePartitions::SharePartitions(ShareContext* context, ShareStates* states)
@@ -92,6 +94,7 @@ void SharePartitions::add_metrics(Metrics* sum) const {
     total("pabal_share_lost_dead_letters_total", "Dead letters lost for lack of a usable topic.",
           tally_.lost_dead_letters);
 
+    const bool shows_names = metadata::metrics_show_names(*context_->config);
     for (const auto& [key, each] : all_) {
         const auto state = each->is_current() ? each->describe() : std::nullopt;
         if (!state) continue;
@@ -106,10 +109,10 @@ void SharePartitions::add_metrics(Metrics* sum) const {
                 retried_count += size;
         }
         const Partition& partition = each->partition();
-        const auto gauge = [&, group = key.group](std::string_view name, std::string_view help,
-                                                  std::int64_t value) {
-            sum->gauge(name, help, {{"group", group}, {"topic", partition.topic_name()}})
-                .add(value);
+        const std::string group = shows_names ? key.group : "";
+        const std::string topic = shows_names ? partition.topic_name() : "";
+        const auto gauge = [&](std::string_view name, std::string_view help, std::int64_t value) {
+            sum->gauge(name, help, {{"group", group}, {"topic", topic}}).add(value);
         };
         gauge("pabal_share_in_flight_records", "Records that members hold.", held_count);
         gauge("pabal_share_retried_records", "Unfinished records that have had a failed try.",

@@ -119,6 +119,7 @@ class Guarded:
             {
                 "process.roles": "broker,controller",
                 "pabal.metrics.listener": f"127.0.0.1:{self.ports['metrics']}",
+                "pabal.metrics.max.group.offsets": "100",  # The metrics then have names.
             },
         )
         self.admin = stack.enter_context(Wire(self.server.port))

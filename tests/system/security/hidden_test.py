@@ -76,7 +76,33 @@ def test_a_backup_by_a_user_who_sees_everything(tmp_path, may_describe_cluster):
             cluster.allow("saver", "describe", cluster=True)
         with pabal.Cluster.connect(**cluster.client_settings("saver")) as saver:
             assert pabal.backup(saver, tmp_path / "new").groups == ("billing",)
+            cluster.create_topic("refunds")
+            cluster.deny("saver", "describe", topic="orders")
+            with pytest.raises(BackupError, match="may not see orders"):
+                pabal.backup(saver, tmp_path / "new")
     assert (tmp_path / "new").stat().st_mode & 0o777 == 0o700
+
+
+@pytest.mark.parametrize("offset_count", [0, 100])
+def test_the_metrics_name_nothing_unless_consumer_lag_is_asked_for(offset_count):
+    security = pabal.Security(tls=False, users=["eve"])
+    config = {"pabal.metrics.max.group.offsets": offset_count}
+    with pabal.Cluster() as seoul, pabal.Cluster(security=security, config=config) as tokyo:
+        seoul.create_topic("salaries")
+        tokyo.link(seoul).wait_until_in_sync()
+        tokyo.create_topic("dismissals").write(["ann"])
+        with (
+            pabal.Producer(**tokyo.client_settings("eve")) as eve,
+            pytest.raises(pabal.errors.TopicAuthorizationFailedError),
+        ):
+            eve.send("dismissals", "bob").result()
+        with tokyo.queue("dismissals", group="lawyers") as queue:
+            next(iter(queue))
+            metrics = tokyo.broker(0).metrics()
+    for kind in ("link_lag_records", "share_in_flight_records", "authorization_refusals_total"):
+        assert f"\npabal_{kind}{{" in metrics
+    for name in ("salaries", "dismissals", "lawyers", "User:eve"):
+        assert (name in metrics) == (offset_count > 0)
 
 
 @pytest.mark.filterwarnings("ignore::RuntimeWarning")
