@@ -132,6 +132,8 @@ def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> G
     is_present = tallied.origin is not None and tallied.origin.partition_count == before
     old = place(tallied, before, None if is_present else partitioner)
     new = place(tallied, after, partitioner)
+    outgoing: Callable[[int], Any]
+    incoming: Callable[[int], Any]
     if old.may_split or new.may_split:
         changes = changed_homes(old, new)
         leaves, arrives = ([one in changes for one in side.identities] for side in (old, new))
