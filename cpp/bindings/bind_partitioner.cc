@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "bindings/bind.h"
@@ -59,6 +60,50 @@ py::list partitions_for(const py::list& keys, std::int32_t partitions,
         chosen.append(index ? py::object(py::int_(index->value())) : py::none());
     }
     return chosen;
+}
+
+// Returns the different keys in the order of their first rows, and how often each occurs. A dict
+// waits for memory three times for each key; this table fetches what the next keys need meanwhile.
+py::tuple key_counts(const py::list& keys) {
+    struct Slot {
+        PyObject* key = nullptr;
+        std::uint32_t hash = 0, index = 0;
+    };
+    constexpr std::size_t ahead = 8;
+    const py::tuple fixed(keys);
+    std::vector<std::uint32_t> hashes;
+    hashes.reserve(fixed.size() + 2 * ahead);
+    for (const py::handle key : fixed) {  // An integer is its own hash, so the bits are mixed.
+        const std::uint64_t mixed = static_cast<std::uint64_t>(py::hash(key)) * 0x9e3779b97f4a7c15;
+        hashes.push_back(static_cast<std::uint32_t>(mixed >> 32));
+    }
+    hashes.resize(fixed.size() + 2 * ahead);
+    std::vector<Slot> slots(1024);
+    const auto slot_at = [&](std::size_t at) -> Slot& { return slots[at & (slots.size() - 1)]; };
+    const auto find = [&](std::uint32_t hash, py::handle key) -> Slot& {
+        for (std::size_t at = hash;; ++at) {
+            Slot& slot = slot_at(at);
+            if (slot.key == nullptr || (slot.hash == hash && py::handle(slot.key).equal(key))) return slot;
+        }
+    };
+    py::list distinct;
+    std::vector<std::size_t> counts;
+    for (std::size_t row = 0; const py::handle key : fixed) {
+        __builtin_prefetch(&slot_at(hashes[row + 2 * ahead]));
+        __builtin_prefetch(slot_at(hashes[row + ahead]).key);
+        const std::uint32_t hash = hashes[row++];
+        Slot& slot = find(hash, key);
+        if (slot.key == nullptr) {
+            slot = {key.ptr(), hash, static_cast<std::uint32_t>(counts.size())};
+            distinct.append(key);
+            counts.push_back(0);
+        }
+        ++counts[slot.index];
+        if (2 * counts.size() <= slots.size()) continue;
+        for (const Slot& old : std::exchange(slots, std::vector<Slot>(2 * slots.size())))
+            if (old.key != nullptr) find(old.hash, old.key) = old;
+    }
+    return py::make_tuple(distinct, counts);
 }
 
 // Calls `take` with each row and its number, until either ends. The row None is given as -1.
@@ -276,6 +321,7 @@ void bind_partitioner(py::module_& module) {
         .value("random", KeyPartitioner::random);
     module.def("murmur2", &murmur2, py::arg("keys"));
     module.def("key_hashes", &key_hashes);
+    module.def("key_counts", &key_counts);
     module.def("summed", &summed);
     module.def("largest", &largest);
     module.def("run_queues", &queue_outcome);
