@@ -83,7 +83,8 @@ py::tuple key_counts(const py::list& keys) {
     const auto find = [&](std::uint32_t hash, py::handle key) -> Slot& {
         for (std::size_t at = hash;; ++at) {
             Slot& slot = slot_at(at);
-            if (slot.key == nullptr || (slot.hash == hash && py::handle(slot.key).equal(key))) return slot;
+            if (slot.key == nullptr || (slot.hash == hash && py::handle(slot.key).equal(key)))
+                return slot;
         }
     };
     py::list distinct;
