@@ -228,15 +228,19 @@ class LineReader:
         if any(held):
             yield b"".join(held)
 
-    def values(self, *, is_complete: bool = True) -> Iterator[list[bytes]]:
+    def values(
+        self, *, is_complete: bool = True, keeps_ends: bool = False
+    ) -> Iterator[list[bytes]]:
         """Yield the `value` of as many lines as have arrived, which is faster than one by one."""
         for block in self._blocks(is_complete, is_joined=self.encoding == "utf-8"):
             values: list[bytes] = []
             if self.encoding == "utf-8":
-                values = (data := b"".join(block)).splitlines()
+                values = (data := b"".join(block)).splitlines(keeps_ends)
             else:
                 with suppress(WrongEncoding):  # The lines before it come first.
-                    values += map(self.value, block)
+                    values += (
+                        self.text(one).encode() if keeps_ends else self.value(one) for one in block
+                    )
                 data = b"".join(block[: len(values)])
             self._position += len(data)
             self.line += (count := len(values))
