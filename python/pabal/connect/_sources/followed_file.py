@@ -12,13 +12,12 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
 from io import BufferedIOBase
 from itertools import islice
-from typing import Any
 
+from pabal.connect._sources.row_batches import Batch, batches_of, text_of
 from pabal.tables._files.file_rows import BadRow, FileRows
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place, UnreadableText
 
-_BATCH_ROWS = 2000
-_BATCH_BYTES = 1 << 20
+_YIELD_ROWS = 2000
 _LAYOUT_LINES = 10  # With fewer, a file that is being written may have only its title so far.
 
 
@@ -33,6 +32,7 @@ class Progress:
     first: int = 0  # The digest of the first one.
     stamp: Sequence[int] = ()  # Of the file, once it has been read to its end.
     earlier: Sequence[int] = ()  # Place, count and digest before a last row without a line end.
+    repr_count: int = 0  # Of the first rows, which format 8 has put into the digest by `_digest`.
 
 
 class Unsettled(Exception):
@@ -99,8 +99,8 @@ class FollowedFile:
         sent: Progress,
         is_complete: bool,
         holds_open_line: bool,
-    ) -> Iterator[tuple[list[tuple[int, Any]], Progress] | None]:
-        """Yield batches of rows with their line numbers, each with the progress after it.
+    ) -> Iterator[tuple[Batch | None, Progress] | None]:
+        """Yield batches of rows, each with the progress after it.
 
         None is yielded during long work without rows. ``holds_open_line`` leaves out a last row
         without a line end, although the file has stopped changing.
@@ -117,6 +117,7 @@ class FollowedFile:
             self._note(f"line {sent.place[1]} was sent before it was complete, and is sent again")
             *place, count, digest = sent.earlier or (0, 0, 0, 0, 0)
             sent = replace(sent, place=place, count=count, digest=digest, earlier=())
+            sent = replace(sent, repr_count=min(sent.repr_count, count))
         try:
             yield from self._observe(table, reader, is_complete and not holds_open_line)
         except READ_ERRORS as error:
@@ -127,7 +128,7 @@ class FollowedFile:
         if self._observed.position > sent.place[0]:
             yield from self._batches(table, reader, sent, is_complete)
         else:
-            yield [], sent
+            yield None, sent
         for note in table.notes():
             self._note(note)
         if fault:
@@ -142,10 +143,11 @@ class FollowedFile:
         """Return where to go on in a file whose bytes have changed."""
         count, digest, first = 0, _digest(table.header), 0
         for row in islice(table.rows(reader, is_complete=is_complete), sent.count):
-            count, digest = count + 1, _digest(row, digest)
+            is_old, count = count < sent.repr_count, count + 1
+            digest = _digest(row, digest) if is_old else zlib.crc32(text_of([row]), digest)
             if count == 1 and (first := _digest(row)) != sent.first:
                 break
-            if not count % _BATCH_ROWS:
+            if not count % _YIELD_ROWS:
                 yield None
         if (count, digest) == (sent.count, sent.digest):
             return replace(sent, place=reader.place, earlier=())
@@ -163,40 +165,28 @@ class FollowedFile:
 
     def _observe(self, table: FileRows, reader: LineReader, is_complete: bool) -> Iterator[None]:
         reader.seek(self._observed)
-        rows: list[Any] = []
-        place = self._observed
-        try:
-            for row in table.rows(reader, is_complete=is_complete):
-                place = reader.place
-                if not isinstance(row, BadRow):
-                    rows.append(row)
-                if len(rows) >= _BATCH_ROWS or place[0] - self._observed[0] > _BATCH_BYTES:
-                    full, rows = rows, []
-                    table.observe(full)
-                    self._observed = place
-                    yield None
-        finally:
-            table.observe(rows)
-            self._observed = place
+        for batch in batches_of(table, reader, is_complete=is_complete):
+            batch.observe()
+            self._observed = batch.end
+            yield None
 
     def _batches(
         self, table: FileRows, reader: LineReader, sent: Progress, is_complete: bool
-    ) -> Iterator[tuple[list[tuple[int, Any]], Progress]]:
-        place, count, digest, first = Place(*sent.place), sent.count, sent.digest, sent.first
-        digest = digest if count else _digest(table.header)
-        batch: list[tuple[int, Any]] = []
-        reader.seek(place)
-        for row in table.rows(reader, is_complete=is_complete):
-            earlier = (*place, count, digest) if reader.is_line_open else ()
-            place, count, digest = reader.place, count + 1, _digest(row, digest)
-            if place.position > self._observed.position:
+    ) -> Iterator[tuple[Batch, Progress]]:
+        reader.seek(Place(*sent.place))
+        end = self._observed.position
+        for batch in batches_of(table, reader, is_complete=is_complete, end=end):
+            if batch.end.position > end:
                 raise Unsettled  # It was written again between the two readings.
-            first = first if count > 1 else _digest(row)
-            batch.append((place.line, row))
-            is_last = place.position == self._observed.position
-            if is_last or len(batch) >= _BATCH_ROWS or place[0] - sent.place[0] > _BATCH_BYTES:
-                sent = Progress(sent.inode, place, count, digest, first, (), earlier)
-                yield batch, sent
-                batch = []
-            if is_last:
-                return
+            if not sent.count:
+                sent = replace(
+                    sent, digest=_digest(table.header), first=_digest(next(batch.rows()))
+                )
+            sent = replace(
+                sent,
+                place=batch.end,
+                count=sent.count + len(batch.lines),
+                digest=zlib.crc32(batch.text(), sent.digest),
+                earlier=(*sent.place, sent.count, sent.digest) if batch.is_open else (),
+            )
+            yield batch, sent

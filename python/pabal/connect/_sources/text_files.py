@@ -31,8 +31,9 @@ from pabal.connect._sources.followed_file import (
     starts_with,
 )
 from pabal.connect._sources.polling import PollingSource
+from pabal.connect._sources.row_batches import Batch
 from pabal.tables._files.csv_rows import CsvFormat, CsvRows
-from pabal.tables._files.file_rows import BadRow, FileRows, JsonRows, check_types, written
+from pabal.tables._files.file_rows import BadRow, FileRows, JsonRows, check_types
 from pabal.tables._files.text_lines import (
     READ_ERRORS,
     LineReader,
@@ -243,7 +244,7 @@ class _FileSource(PollingSource[FilesOffset]):
     def _progress(self, name: str) -> Progress:
         stored = dict(self._offset["files"].get(name, {}))
         stored.pop("is_rotated", None)
-        return Progress(**stored)
+        return Progress(**{"repr_count": stored.get("count", 0), **stored})
 
     def _store(self, name: str, progress: Progress, **more: bool) -> FilesOffset:
         files = self._offset["files"]
@@ -330,8 +331,7 @@ class _FileSource(PollingSource[FilesOffset]):
                     yield Offset(self._offset)
                     continue
                 progress = replace(step[1], inode=stamp[0], stamp=())
-                assert watch.file.table
-                yield from self._records(name, watch.file.table, step[0], progress)
+                yield from self._records(name, step[0], progress)
         if is_complete:
             if is_open and watch.file.is_pending and progress.place[0] < stamp[1]:
                 raise UnreadableText(_HELD_BACK)
@@ -350,14 +350,12 @@ class _FileSource(PollingSource[FilesOffset]):
         self._offset = {**self._offset, "columns": {**known, **wider}}
         return {name: wider.get(name) or known.get(name, "text") for name in kinds}
 
-    def _records(
-        self, name: str, table: FileRows, rows: Sequence[tuple[int, Any]], progress: Progress
-    ) -> _Items:
-        if not rows:
+    def _records(self, name: str, batch: Batch | None, progress: Progress) -> _Items:
+        if batch is None:
             yield Offset(self._store(name, progress))
             return
-        known, types = self._offset["columns"], self._types_for(table)
-        for column, kind in table.kinds().items():
+        known, types = self._offset["columns"], self._types_for(batch.table)
+        for column, kind in batch.table.kinds().items():
             is_mixed = kind and known.get(column, kind) != kind and column not in self.types
             if is_mixed and types[column] == "text":
                 self._note(
@@ -365,10 +363,8 @@ class _FileSource(PollingSource[FilesOffset]):
                     f"column {column} is {kind} here and {known[column]} in earlier rows, so it is "
                     "text from now on: set its type to prevent that",
                 )
-        writers = [table.writer(types), *([table.writer(types, self._key)] if self._key else ())]
-        bad = [row for _, row in rows if isinstance(row, BadRow)]
-        good = [one for one in rows if not isinstance(one[1], BadRow)] if bad else rows
-        values, *keys = written(writers, good, bad)
+        bad: list[BadRow] = []
+        values, *keys = batch.records(types, self._key, bad)
         if types != self._announced:
             self._announced = types
             self.context._announce({self.topic: Announcement(types, self._key)})
