@@ -227,7 +227,7 @@ class CsvSink(_TextSink[Row]):
         if set(map(type, values)) <= _LITERALS:  # One call writes them all.
             texts = to_json(values)[1:-1].replace('"', "").replace("null", "").split(",")
         else:
-            texts = [one if type(one) is str else "" if one is None else to_text(one) for one in values]
+            texts = ["" if value is None else to_text(value) for value in values]
         is_special = self._special.search
         if "" not in values and not is_special("".join(texts)):
             return texts
