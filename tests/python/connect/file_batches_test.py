@@ -106,3 +106,10 @@ def test_a_refused_row_of_a_block_is_named_by_its_line(tmp_path):
     reader = Reader(CsvSource(path, "orders", key=["id"], settle_seconds=0))
     assert [record.key for record in reader.read()] == [{"id": 1}, {"id": 2}]
     assert reader.rejected == ["orders.csv, line 5: the key's column id is empty"]
+
+
+def test_a_row_of_many_short_lines_has_a_limit_too(tmp_path):
+    (path := tmp_path / "orders.csv").write_text('id,a\n1,x\n2,y\n3,"' + "tea\n" * 50 + '"\n')
+    reader = Reader(CsvSource(path, "orders", settle_seconds=0, max_line_bytes=100))
+    assert [record.value["id"] for record in reader.read()] == [1, 2]
+    assert "max_line_bytes" in reader.status["problems"][path.name]

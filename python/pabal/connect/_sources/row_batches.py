@@ -114,9 +114,10 @@ class _CsvBlock(_Block):
         text = b"".join(texts := texts[header_count:])
         self._block = split_block(table, text)
         self._cells = split_block(table, text, []) if table.null_values else self._block
-        super().__init__(
-            table, [], _numbers(len(self._cells.column(0)), texts, end, _quote_count), end
-        )
+        lines = _numbers(len(self._cells.column(0)), texts, end, _quote_count)
+        if len(lines) < len(texts) and len(text) > reader.max_line_bytes:
+            raise ValueError("a row of several lines may be too long")
+        super().__init__(table, [], lines, end)
         check_rows(table, reader, self._block)
 
     def rows(self) -> Iterator[Any]:
