@@ -435,7 +435,7 @@ def test_each_file_that_pabal_writes_loads_as_its_rows_or_is_refused(cluster, wo
     topic, files = trial.topic, {}
     for name, metadata in itertools.product(("csv", "parquet"), (False, True)):
         getattr(topic, f"to_{name}")(path := tmp_path / f"{metadata}.{name}", metadata=metadata)
-        files[path] = "metadata=False" if metadata else None
+        files[path] = "metadata=False" if metadata and name == "csv" else None
     for name, options, words in [("records", ["--json"], "--format json"), ("values", [], None)]:
         printed = command(cluster, "consume", topic.name, *options)
         (path := tmp_path / f"{name}.jsonl").write_bytes(printed)

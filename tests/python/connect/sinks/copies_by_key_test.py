@@ -223,7 +223,8 @@ def test_a_copy_follows_the_delete_marks_that_latest_follows(cluster, worker, ta
             producer.send("orders", row, key=json.dumps({"id": id}), headers=headers)
     copy(worker, target, orders, mode="upsert")
     assert target.ids() == ([2] if headers else [1, 2])
-    assert len(orders.read(latest=True)) == len(target.ids())
+    options = {} if headers else {"unwrap": False}  # Without headers, the read asks for that.
+    assert len(orders.read(latest=True, **options)) == len(target.ids())
     if target.kind == "sqlite":
         copy(worker, target, orders, table="marked", deletes=False, name="marked")
         assert [row["__deleted"] for row in target.rows("marked")] == ["true", "false"]
