@@ -38,6 +38,10 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
     bool needs_metadata = std::any_of(topics.begin(), topics.end(), [&](const std::string& name) {
         return brokers_.topic(name) == nullptr || brokers_.topic(name)->error != ErrorCode::none;
     });
+    // Once the cluster was replaced, the known ids may be the old one's, and older brokers take a
+    // commit by the topic's name. Invariant: position-belongs-to-one-topic.
+    std::uint64_t cluster_changes = brokers_.cluster_changes();
+    needs_metadata |= cluster_changes > 0;
     bool was_unanswered = false;
     // The refusal of a retry says nothing about a commit that the coordinator may have stored.
     const auto with_doubt = [&](Error error) {
@@ -80,6 +84,11 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
             last = channel.error();
             coordinator_.reset();
             if (!coordinator_is_unavailable(last.code)) break;
+            continue;
+        }
+        if (cluster_changes != brokers_.cluster_changes()) {
+            cluster_changes = brokers_.cluster_changes();
+            needs_metadata = true;
             continue;
         }
         const std::shared_ptr<Channel> open = *channel;

@@ -151,22 +151,22 @@ def test_a_consumer_takes_no_position_along_to_a_new_cluster(group, assigns):
         assert [record.offset for record in consumer.poll(PATIENCE, limit=1)] == [0]
 
 
-@pytest.mark.parametrize("assigns", [False, True])
+@pytest.mark.parametrize(("assigns", "like_kafka"), [(False, True), (True, True), (True, "3.9")])
 @pytest.mark.parametrize("commits", [False, True])
-def test_a_consumer_commits_no_old_position_in_a_new_cluster(assigns, commits):
+def test_a_consumer_commits_no_old_position_in_a_new_cluster(assigns, like_kafka, commits):
     (port,) = free_ports(1)
-    with pabal.Cluster(port=port) as old:
+    with pabal.Cluster(port=port, like_kafka=like_kafka) as old:
         old.create_topic("orders").write(["old"] * 3)
         consumer = pabal.Consumer(f"127.0.0.1:{port}", group="billing")
         consumer.assign([("orders", 0)]) if assigns else consumer.subscribe("orders")
         assert len(list(islice(consumer, 3))) == 3
-    with pabal.Cluster(port=port) as new:
+    with pabal.Cluster(port=port, like_kafka=like_kafka) as new:
         new.create_topic("orders").write(["new"] * 5)
         with suppress(pabal.errors.KafkaError), consumer:
             if commits:
                 consumer.commit()
-        with new.consumer("orders", group="billing") as heir:
-            assert len(list(heir.read())) == 5
+        with new.admin() as admin:
+            assert not admin.list_group_offsets("billing")
 
 
 def test_the_check_takes_none_of_the_time_for_connecting(other):
