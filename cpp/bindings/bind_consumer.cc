@@ -198,9 +198,7 @@ public:
             wait_until(seen, deadline);
         }
     }
-    py::object deserialized(const py::object& record) const {
-        return deserialized_record(record, deserializers_);
-    }
+    py::object deserializer() const { return record_deserializer(deserializers_); }
 
     // Returns the next record of a loop, or None.
     py::object step(Holder holder) { return begin_quick_steps(begin_poll(true), holder, nullptr); }
@@ -732,7 +730,7 @@ void bind_consumer(py::module_& module) {
         .def("poll_arrow", &Consumer::poll_arrow)
         .def("take_chunks", &Consumer::take_chunks)
         .def("expect_poll", &Consumer::expect_poll)
-        .def("deserialized", &Consumer::deserialized)
+        .def_property_readonly("deserialized", &Consumer::deserializer)
         .def("step", &Consumer::step)
         .def("wake", &Consumer::wake)
         .def("stop_taking", &Consumer::stop_taking)

@@ -1,13 +1,16 @@
 #include <pybind11/stl.h>
+#include <structmember.h>
 
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <new>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "bindings/bind.h"
+#include "bindings/direct_calls.h"
 #include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/record_object.h"
@@ -48,47 +51,16 @@ py::bytes identity_of(const client::AcquiredRecord& one, std::int64_t timestamp)
     return {reinterpret_cast<const char*>(parts.data()), sizeof parts};
 }
 
-// Returns the `_Delivery` of _core.pyi for each record. It has copies, because a record keeps its
-// whole batch in memory.
-py::list deliveries(const std::vector<client::AcquiredRecord>& taken) {
-    const py::str topic("topic"), timestamp_type("timestamp_type"), headers("headers");
-    const auto bytes = [](const std::uint8_t* data, std::int32_t size) -> py::object {
-        if (size < 0) return py::none();
-        return py::bytes(reinterpret_cast<const char*>(data), static_cast<std::size_t>(size));
-    };
-    py::list all;
-    const client::FetchedBatch* batch = nullptr;
-    py::object batch_topic, batch_timestamp_type;
-    for (const client::AcquiredRecord& one : taken) {
-        const py::object record = first_record(one.record, {});
-        const auto [own_batch, parts] = record_parts(record);
-        if (std::exchange(batch, own_batch) != own_batch) {
-            batch_topic = record.attr(topic);
-            batch_timestamp_type = record.attr(timestamp_type);
-        }
-        const py::capsule receipt(new client::Receipt(one.receipt), nullptr, [](PyObject* ended) {
-            delete static_cast<client::Receipt*>(PyCapsule_GetPointer(ended, nullptr));
-        });
-        all.append(
-            py::make_tuple(batch_topic, batch->partition.value(), parts.offset, parts.timestamp,
-                           batch_timestamp_type, batch->leader_epoch,
-                           bytes(parts.key, parts.key_size), bytes(parts.value, parts.value_size),
-                           parts.header_count == 0 ? py::tuple() : py::tuple(record.attr(headers)),
-                           one.delivery_count, one.receipt.was_abandoned,
-                           identity_of(one, parts.timestamp), receipt));
-    }
-    return all;
-}
-
 // Any number of threads may use it at once.
 class ShareConsumer {
 public:
     ShareConsumer(const std::string& bootstrap, const py::dict& options)
         : ShareConsumer(share_options(bootstrap, options)) {}
 
-    // While it waits, it calls `goes_on` at short intervals, and returns an empty list once that
-    // returns false.
-    py::list poll(double timeout, std::size_t most, const py::function& goes_on) {
+    // Returns objects of `kind`, a subclass of AcquiredJob, by their identities. While it waits, it
+    // calls `goes_on` at short intervals, and returns none once that returns false.
+    py::dict poll(const py::type& kind, double timeout, std::size_t most,
+                  const py::function& goes_on) {
         const Instant deadline = embedded::Producer::now() + duration(timeout);
         client::AcquiredRecords::Poll poll(&own_records(), most, deadline);
         for (;;) {
@@ -98,22 +70,13 @@ public:
                 return poll.take(std::min(between_signals, left));
             }();
             if (!taken.ok()) raise(taken.error());
-            if (!taken->empty()) return deliveries(*taken);
+            if (!taken->empty()) return jobs_of(kind, *taken);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
             warn_of(outages_.get());
-            if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::list();
+            if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::dict();
         }
     }
-    void decide(const py::capsule& receipt, std::int8_t type, std::int32_t delay_ms) {
-        own_records().decide({*receipt.get_pointer<client::Receipt>(),
-                              static_cast<client::Acknowledgement>(type),
-                              {.delay_ms = delay_ms}});
-    }
-    void give_back(const py::capsule& receipt) {
-        own_records().decide({*receipt.get_pointer<client::Receipt>(),
-                              client::Acknowledgement::release,
-                              {.is_unstarted = true}});
-    }
+    void decide(client::Decision decision) { own_records().decide(std::move(decision)); }
     void renew() { own_records().request_renewal(); }
     std::uint64_t last_wish() { return own_records().last_wish(); }
     std::uint64_t last_settled() { return own_records().last_settled(); }
@@ -135,6 +98,8 @@ private:
               return std::make_unique<embedded::ShareConsumer>(std::move(options));
           }) {}
 
+    py::dict jobs_of(const py::type& kind, const std::vector<client::AcquiredRecord>& taken);
+
     // Returns the acquired records. They do not depend on the consumer's thread, so a poll or a job
     // can still finish after another thread has called `stop`.
     client::AcquiredRecords& own_records() const {
@@ -146,15 +111,156 @@ private:
     Owned<embedded::ShareConsumer> consumer_;
 };
 
+// The base of pabal.Job. It has copies, because a record keeps its whole batch in memory. None of
+// its objects can refer back to it.
+struct AcquiredJob {
+    PyObject_HEAD client::Receipt receipt;
+    ShareConsumer* consumer;
+    PyObject* owner;  // Keeps `consumer` alive.
+    PyObject* topic;
+    PyObject* timestamp_type;
+    PyObject* key;
+    PyObject* value;
+    PyObject* headers;
+    PyObject* was_abandoned;
+    PyObject* identity;
+    long long offset;
+    long long timestamp;
+    int partition;
+    int leader_epoch;
+    int delivery_count;
+};
+
+PyTypeObject* job_type = nullptr;
+
+AcquiredJob* as_job(PyObject* object) {
+    return reinterpret_cast<AcquiredJob*>(object);
+}
+
+py::dict ShareConsumer::jobs_of(const py::type& kind,
+                                const std::vector<client::AcquiredRecord>& taken) {
+    auto* const type = reinterpret_cast<PyTypeObject*>(kind.ptr());
+    if (!PyType_IsSubtype(type, job_type)) throw py::type_error("expected a kind of AcquiredJob");
+    const auto bytes = [](const std::uint8_t* data, std::int32_t size) -> py::object {
+        if (size < 0) return py::none();
+        return py::bytes(reinterpret_cast<const char*>(data), static_cast<std::size_t>(size));
+    };
+    const py::object owner = py::cast(this, py::return_value_policy::reference);
+    py::dict all;
+    const client::FetchedBatch* batch = nullptr;
+    py::object topic, timestamp_type;
+    for (const client::AcquiredRecord& one : taken) {
+        const auto attribute = [&](const char* name) -> py::object {
+            return first_record(one.record, {}).attr(name);
+        };
+        if (batch != one.record.batch.get()) {
+            batch = one.record.batch.get();
+            topic = attribute("topic");
+            timestamp_type = attribute("timestamp_type");
+        }
+        const client::RecordParts parts = client::RecordCursor(one.record).next();
+        const py::object made = owned(type->tp_alloc(type, 0));
+        AcquiredJob& job = *as_job(made.ptr());
+        new (&job.receipt) client::Receipt(one.receipt);
+        job.consumer = this;
+        job.owner = Py_NewRef(owner.ptr());
+        job.topic = Py_NewRef(topic.ptr());
+        job.timestamp_type = Py_NewRef(timestamp_type.ptr());
+        job.key = bytes(parts.key, parts.key_size).release().ptr();
+        job.value = bytes(parts.value, parts.value_size).release().ptr();
+        job.headers = (parts.header_count == 0 ? py::tuple() : py::tuple(attribute("headers")))
+                          .release()
+                          .ptr();
+        job.was_abandoned = py::cast(one.receipt.was_abandoned).release().ptr();
+        job.identity = identity_of(one, parts.timestamp).release().ptr();
+        job.offset = parts.offset;
+        job.timestamp = parts.timestamp;
+        job.partition = batch->partition.value();
+        job.leader_epoch = batch->leader_epoch;
+        job.delivery_count = one.delivery_count;
+        all[job.identity] = made;
+    }
+    return all;
+}
+
+PyObject* send_decision(PyObject* self, client::Acknowledgement type, client::ReleaseTerms terms) {
+    return guarded([&] {
+        as_job(self)->consumer->decide({as_job(self)->receipt, type, terms});
+        Py_RETURN_NONE;
+    });
+}
+
+PyObject* job_decide(PyObject* self, PyObject* const* arguments, Py_ssize_t count) {
+    if (count != 2) return PyErr_Format(PyExc_TypeError, "expected a type and a delay");
+    const auto type = static_cast<client::Acknowledgement>(PyLong_AsLong(arguments[0]));
+    const auto delay_ms = static_cast<std::int32_t>(PyLong_AsLong(arguments[1]));
+    return PyErr_Occurred() ? nullptr : send_decision(self, type, {.delay_ms = delay_ms});
+}
+
+PyObject* job_give_back(PyObject* self, PyObject*) {
+    return send_decision(self, client::Acknowledgement::release, {.is_unstarted = true});
+}
+
+PyObject* job_take_lock_of(PyObject* self, PyObject* later) {
+    if (!PyObject_TypeCheck(later, job_type)) {
+        return PyErr_Format(PyExc_TypeError, "expected an AcquiredJob");
+    }
+    as_job(self)->receipt = as_job(later)->receipt;
+    as_job(self)->delivery_count = as_job(later)->delivery_count;
+    Py_RETURN_NONE;
+}
+
+void job_free(PyObject* self) {
+    PyTypeObject* type = Py_TYPE(self);
+    AcquiredJob& ended = *as_job(self);
+    ended.receipt.~Receipt();
+    for (PyObject* part : {ended.topic, ended.timestamp_type, ended.key, ended.value, ended.headers,
+                           ended.was_abandoned, ended.identity, ended.owner}) {
+        Py_XDECREF(part);
+    }
+    type->tp_free(self);
+    Py_DECREF(type);
+}
+
+void bind_acquired_job(py::module_& module) {
+    static PyMemberDef members[] = {
+        {"topic", T_OBJECT_EX, offsetof(AcquiredJob, topic), READONLY, nullptr},
+        {"partition", T_INT, offsetof(AcquiredJob, partition), READONLY, nullptr},
+        {"offset", T_LONGLONG, offsetof(AcquiredJob, offset), READONLY, nullptr},
+        {"timestamp", T_LONGLONG, offsetof(AcquiredJob, timestamp), READONLY, nullptr},
+        {"timestamp_type", T_OBJECT_EX, offsetof(AcquiredJob, timestamp_type), READONLY, nullptr},
+        {"leader_epoch", T_INT, offsetof(AcquiredJob, leader_epoch), READONLY, nullptr},
+        {"delivery_count", T_INT, offsetof(AcquiredJob, delivery_count), READONLY, nullptr},
+        {"_sent_key", T_OBJECT_EX, offsetof(AcquiredJob, key), READONLY, nullptr},
+        {"_sent_value", T_OBJECT_EX, offsetof(AcquiredJob, value), READONLY, nullptr},
+        {"_sent_headers", T_OBJECT_EX, offsetof(AcquiredJob, headers), READONLY, nullptr},
+        {"_was_abandoned", T_OBJECT_EX, offsetof(AcquiredJob, was_abandoned), READONLY, nullptr},
+        {"_identity", T_OBJECT_EX, offsetof(AcquiredJob, identity), READONLY, nullptr},
+        {}};
+    static PyMethodDef methods[] = {{"_decide", erased(job_decide), METH_FASTCALL, nullptr},
+                                    {"_give_back", job_give_back, METH_NOARGS, nullptr},
+                                    {"_take_lock_of", job_take_lock_of, METH_O, nullptr},
+                                    {}};
+    static PyType_Slot slots[] = {{Py_tp_members, members},
+                                  {Py_tp_methods, methods},
+                                  {Py_tp_dealloc, reinterpret_cast<void*>(job_free)},
+                                  {}};
+    static PyType_Spec spec = {
+        "pabal._core.AcquiredJob", sizeof(AcquiredJob), 0,
+        Py_TPFLAGS_DEFAULT | Py_TPFLAGS_BASETYPE | Py_TPFLAGS_DISALLOW_INSTANTIATION, slots};
+    PyObject* const type = owned(PyType_FromSpec(&spec)).release().ptr();  // Never freed.
+    job_type = reinterpret_cast<PyTypeObject*>(type);
+    module.attr("AcquiredJob") = py::handle(type);
+}
+
 }  // namespace
 
 void bind_share_consumer(py::module_& module) {
+    bind_acquired_job(module);
     py::class_<ShareConsumer>(module, "ShareConsumer")
         .def(py::init<const std::string&, const py::dict&>(), py::arg("bootstrap_servers"),
              py::arg("options"))
-        .def("poll", &ShareConsumer::poll, py::arg("timeout"), py::arg("most"), py::arg("goes_on"))
-        .def("decide", &ShareConsumer::decide)
-        .def("give_back", &ShareConsumer::give_back)
+        .def("poll", &ShareConsumer::poll)
         .def("renew", &ShareConsumer::renew)
         .def("last_wish", &ShareConsumer::last_wish)
         .def("last_settled", &ShareConsumer::last_settled)

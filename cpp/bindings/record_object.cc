@@ -3,6 +3,7 @@
 #include <new>
 #include <string>
 
+#include "bindings/direct_calls.h"
 #include "bindings/json_decoder.h"
 #include "bindings/released.h"
 #include "client/record_cursor.h"
@@ -197,6 +198,18 @@ py::object make_record(const std::shared_ptr<FetchedBatch>& batch, const RecordP
     return held;
 }
 
+// `both` is a tuple with the deserializers of keys and values, or None in their places.
+PyObject* deserialized_record(PyObject* both, PyObject* record) {
+    const auto given = [&](Py_ssize_t index) {
+        PyObject* const one = PyTuple_GET_ITEM(both, index);
+        return py::reinterpret_borrow<py::object>(one == Py_None ? nullptr : one);
+    };
+    return guarded([&] {
+        const RecordParts parts = record_parts(record).second;
+        return make_record(as_record(record)->batch, parts, {given(0), given(1)}).release().ptr();
+    });
+}
+
 }  // namespace
 
 void append_records(const client::FetchedSlice& slice, const Deserializers& deserializers,
@@ -211,10 +224,11 @@ py::object first_record(const client::FetchedSlice& slice, const Deserializers& 
     return make_record(slice.batch, RecordCursor(slice).next(), deserializers);
 }
 
-py::object deserialized_record(const py::object& record, const Deserializers& deserializers) {
-    if (!deserializers.key && !deserializers.value) return record;
-    const RecordParts parts = record_parts(record).second;
-    return make_record(as_record(record.ptr())->batch, parts, deserializers);
+py::object record_deserializer(const Deserializers& deserializers) {
+    static PyMethodDef definition = {"deserialized", deserialized_record, METH_O, nullptr};
+    const auto or_none = [](const py::object& one) { return one ? one : py::none(); };
+    const py::tuple both = py::make_tuple(or_none(deserializers.key), or_none(deserializers.value));
+    return owned(PyCFunction_New(&definition, both.ptr()));
 }
 
 std::pair<const FetchedBatch*, RecordParts> record_parts(py::handle record) {

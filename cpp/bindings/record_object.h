@@ -24,9 +24,9 @@ void append_records(const client::FetchedSlice& slice, const Deserializers& dese
 // Returns the object for the first record of a slice.
 pybind11::object first_record(const client::FetchedSlice& slice,
                               const Deserializers& deserializers);
-// Returns a fetched record with its key and value deserialized; itself without deserializers.
-pybind11::object deserialized_record(const pybind11::object& record,
-                                     const Deserializers& deserializers);
+// Returns a function that takes a fetched record, and returns it with its key and value
+// deserialized.
+pybind11::object record_deserializer(const Deserializers& deserializers);
 
 // Returns the content of a record object, which must outlive it. Raises TypeError for another one.
 std::pair<const client::FetchedBatch*, client::RecordParts> record_parts(pybind11::handle record);

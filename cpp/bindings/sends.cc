@@ -126,9 +126,15 @@ void bind_sends(py::module_& module) {
     sends_variable = PyContextVar_New("pabal.current_sends", Py_None);
     if (sends_variable == nullptr) throw py::error_already_set();
     module.attr("current_sends") = py::handle(sends_variable);
-    py::class_<Sends>(module, "Sends")
+    // A run asks for the length after each call, where pybind11's dispatch would take too long.
+    const py::custom_type_setup sized([](PyHeapTypeObject* type) {
+        type->as_mapping.mp_length = [](PyObject* self) {
+            const auto held = reinterpret_cast<py::detail::instance*>(self)->get_value_and_holder();
+            return static_cast<Py_ssize_t>(held ? held.value_ptr<Sends>()->size() : 0);
+        };
+    });
+    py::class_<Sends>(module, "Sends", sized)
         .def(py::init<>())
-        .def("__len__", &Sends::size)
         .def_property_readonly("excuse_count", &Sends::excuse_count)
         .def(
             "wait",

@@ -40,8 +40,9 @@ void HeldRecords::add(const TopicPartition& partition, const Run& run, Instant n
 
 void HeldRecords::insert(Held held) {
     const Key key{held.receipt.partition, held.receipt.offset};
-    if (const auto earlier = held_.extract(key)) lose(earlier.mapped(), "its lock has expired");
-    held_.emplace(key, std::move(held));
+    const auto [place, is_new] = held_.try_emplace(key);
+    if (!is_new) lose(place->second, "its lock has expired");
+    place->second = std::move(held);
 }
 
 void HeldRecords::decide(const Decision& decision, Instant now, std::uint64_t wish) {

@@ -237,6 +237,7 @@ void ShareConsumer::assignment_changed() {
 
 // After a change of the leader, the new lock replaces the old one.
 void ShareConsumer::delivered(const Receipt& receipt) {
+    if (sessions_.size() == 1) return;
     // The response of a former leader may arrive after that of the new one.
     const auto known = brokers_.partition(*receipt.topic, receipt.partition.partition);
     if (!known || known->leader != receipt.broker) return;

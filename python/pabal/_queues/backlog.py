@@ -12,6 +12,7 @@ from pabal._queues.setting_names import START
 from pabal.admin._admin import client_of
 from pabal.admin._internal_topics.clients import Clients
 
+_JOIN_WAIT = 0.03  # The first poll also joins the group.
 _FIRST_WAIT = 0.005
 _LONGEST_WAIT = 0.5
 _CHECK_SECONDS = 5.0  # No job is taken meanwhile.
@@ -27,11 +28,19 @@ class Backlog:
         self._queue = queue
         self._clients: Clients | None = None
         self._checks = 0
+        self._has_polled = False
+        self.may_be_empty = False  # Whether the last poll makes a check worth its requests.
         self._assigned_at: dict[tuple[str, int], float] = {}
 
     def wait(self) -> float:
         """Return how many seconds to poll before the next check."""
-        return backoff(self._checks + 1, _FIRST_WAIT, _LONGEST_WAIT)
+        first = _FIRST_WAIT if self._has_polled else _JOIN_WAIT
+        return backoff(self._checks + 1, first, _LONGEST_WAIT)
+
+    def note_poll(self, count: int, wanted_count: int) -> None:
+        """Note how many jobs a poll has brought. The first short one is often the last."""
+        self._has_polled = True
+        self.may_be_empty = count < (1 if self._checks else wanted_count)
 
     def is_empty(self) -> bool:
         """Return whether every job in the queue's topics is known to be finished."""
@@ -46,28 +55,25 @@ class Backlog:
 
     def _has_no_lag(self) -> bool:
         clients = self._clients = self._clients or self._queue.connect(_CHECK_SECONDS)
-        # The ends come first, so that a job that arrives in between has a lag.
-        ranges = {
-            partition: ends
-            for topic in self._queue.topics
-            for partition, ends in _ranges(clients, topic).items()
-        }
         try:
             offsets = requests.group_offsets.starts(
                 client_of(clients.admin).within(clients.timeout), self._queue.group
             )
         except errors.GroupIdNotFoundError:
             offsets = {}
+        partitions = [one for topic in self._queue.topics for one in _partitions(clients, topic)]
         lags = {(topic, index): one.unfinished for (topic, index), one in offsets.items()}
-        if any(lags.get(partition, -1) > 0 for partition in ranges):
+        if any(lags.get(partition, -1) > 0 for partition in partitions):
             return False
         # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
         # until it has decided on a job there.
-        unknown = [partition for partition in ranges if lags.get(partition, -1) < 0]
+        if not (unknown := [partition for partition in partitions if lags.get(partition, -1) < 0]):
+            return True
         if (self._queue.group_settings or {}).get(START) == "earliest":
-            return all(ranges[partition][0] == ranges[partition][1] for partition in unknown)
+            starts = clients.admin.list_offsets(unknown, "earliest")
+            return starts == clients.admin.list_offsets(unknown)
         # Any other group would skip the jobs that are sent before its first fetch.
-        return not unknown or self._were_fetched(clients, unknown)
+        return self._were_fetched(clients, unknown)
 
     def _were_fetched(self, clients: Clients, partitions: list[tuple[str, int]]) -> bool:
         """Apache Kafka does not tell, so it is enough that they have been assigned for a while."""
@@ -89,10 +95,11 @@ class Backlog:
             self._clients.close()
 
 
-def _ranges(clients: Clients, topic: str) -> dict[tuple[str, int], tuple[int | None, int | None]]:
-    if not clients.has_topic(topic):
+def _partitions(clients: Clients, topic: str) -> list[tuple[str, int]]:
+    try:
+        return [
+            (topic, index) for index in range(len(clients.admin.describe_topic(topic).partitions))
+        ]
+    except errors.UnknownTopicOrPartitionError:
         _log.warning("topic %s does not exist, so it counts as empty", topic)
-        return {}
-    starts = clients.admin.list_offsets(topic, "earliest")
-    ends = clients.admin.list_offsets(list(starts))
-    return {partition: (start, ends[partition]) for partition, start in starts.items()}
+        return []

@@ -203,10 +203,11 @@ class QueueClient:
             return []
         jobs = self.jobs.take_kept(most)
         while not jobs:  # A delivery is no new job if this worker has begun it already.
-            poll = partial(self._core.poll, max(time_until(deadline), _SHORTEST_POLL), most)
-            deliveries = greenlets.poll_aside(poll, is_wanted) if is_run else poll(is_wanted)
-            jobs = self.jobs.add(deliveries, is_run)
-            if not (deliveries and time_until(deadline) and is_wanted()):
+            poll = partial(self._core.poll, Job, max(time_until(deadline), _SHORTEST_POLL), most)
+            polled = greenlets.poll_aside(poll, is_wanted) if is_run else poll(is_wanted)
+            is_empty = not polled
+            jobs = self.jobs.add(polled, is_run)
+            if is_empty or not (time_until(deadline) and is_wanted()):
                 break
         self._log_warnings()
         if not jobs and is_wanted():
@@ -257,12 +258,11 @@ class QueueClient:
             self.jobs.give_back_kept()
 
     def _deserialize(self, job: Job) -> None:
-        key, value, _ = job._as_sent
         try:
             if self._read_key is not None:
-                job.key = self._read_key(key, job.topic, job.partition, job.offset)
+                job.key = self._read_key(job._sent_key, job.topic, job.partition, job.offset)
             if self._read_value is not None:
-                job.value = self._read_value(value, job.topic, job.partition, job.offset)
+                job.value = self._read_value(job._sent_value, job.topic, job.partition, job.offset)
         except SerializationError as error:
             if self.spans is not None:
                 self.spans.note_unreadable(job, error)

@@ -17,6 +17,7 @@ from pabal.admin._internal_topics.clients import Clients
 
 _PREFIX = "errors.deadletterqueue.topic.name.prefix"
 _WAIT_SECONDS = 1.0
+_NO_CONTENT = (None, None, ())
 
 
 def check_brokers(clients: Clients) -> None:
@@ -63,7 +64,7 @@ def write(
     sent: list[Sends | Exception] = []
     for job, reason in letters:
         origin = Origin(job.topic, job.partition, job.offset)
-        content = job._as_sent if copies else (None, None, ())
+        content = (job._sent_key, job._sent_value, job._sent_headers) if copies else _NO_CONTENT
         try:
             sent.append(writer.send(origin, content, job.delivery_count, reason))
         except Exception as error:

@@ -46,42 +46,30 @@ class HeldJobs:
         self.job_timeout = job_timeout
         self.counts = {"accepted": 0, "released": 0, "rejected": 0}
         self.failure: Exception | None = None
-        self._core = core
         self._lock = threading.RLock()  # Quicker than its condition, for the steps of each job.
         self._changed = threading.Condition(self._lock)
         self._redeliveries = Redeliveries(core)
-        self._locked: dict[bytes, Job] = {}  # Until the core has the decision.
         self._open: dict[Job, None] = {}
         self._kept: OrderedDict[Job, None] = OrderedDict()  # Those that no caller has seen.
         self._failed: list[tuple[Job, Decision]] = []  # They are about to be given up.
         self._given_up_count = 0
         self._is_watched = False
 
-    def add(self, deliveries: list[_core._Delivery], is_run: bool) -> list[Job]:
-        """Return jobs for what the core has polled. Their time begins now, except in a run.
-
-        A try that this worker has begun is not returned again: it goes on under the new lock. In a
-        run, that also holds for a later try, which would otherwise run beside the earlier one.
-        """
-        jobs = {(job := Job(delivery, self))._identity: job for delivery in deliveries}
+    def add(self, polled: dict[bytes, Job], is_run: bool) -> list[Job]:
+        """Return the new jobs among those of a poll. Their time begins now, except in a run."""
         with self._changed:
-            for identity in jobs.keys() & self._locked.keys():
-                job, begun = jobs[identity], self._locked[identity]
-                if is_run or begun.delivery_count == job.delivery_count:
-                    begun._receipt, begun.delivery_count = job._receipt, job.delivery_count
-                    del jobs[identity]
-            for job, decision in self._redeliveries.lost_decisions(jobs).items():
-                self._redeliveries.send(jobs.pop(job._identity), decision)
             deadline = math.inf if is_run else monotonic() + self.job_timeout
-            for job in jobs.values():
-                job._deadline = deadline
+            jobs = self._redeliveries.admit(polled, is_run)
+            for job in jobs:
+                job.key, job.value = job._sent_key, job._sent_value
+                job._holder, job._deadline = self, deadline
+                job._outcome = job._lapse = None
                 job._is_suspect = job.delivery_count > 1 and self._redeliveries.is_suspect(job)
-            self._locked |= jobs
-            self._open |= dict.fromkeys(jobs.values())
+            self._open |= dict.fromkeys(jobs)
             if jobs and not self._is_watched:
                 threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
                 self._is_watched = True
-        return list(jobs.values())
+        return jobs
 
     def keep(self, jobs: Sequence[Job]) -> None:
         """Keep jobs that no caller has seen for `take_kept`, at most for ``job_timeout``."""
@@ -190,8 +178,7 @@ class HeldJobs:
     def _give_back(self, job: Job) -> None:
         for jobs in (self._kept, self._open):
             jobs.pop(job, None)
-        self._unlock(job)
-        self._core.give_back(job._receipt)
+        self._redeliveries.give_back(job)
 
     def _end_try(self, job: Job, reason: str, error: BaseException | None = None) -> None:
         limit = "" if self.rules.tries is None else f" of {self.rules.tries}"
@@ -202,27 +189,23 @@ class HeldJobs:
         )
         self._end(job, Decision("released", reason))
 
-    def _end(self, job: Job, decision: Decision) -> None:
-        try:
-            self._pass_on(job, decision)
-        except BaseException:  # A signal handler has raised, perhaps after the decision was sent.
-            if job in self._open:
-                self._pass_on(job, decision)
-            raise
-
-    def _pass_on(self, job: Job, decision: Decision) -> None:
+    def _end(self, job: Job, decision: Decision, is_repeated: bool = False) -> None:
         """End a try. The job stays open until the decision is sent, so this can be repeated."""
-        if job._lapse is None:
-            job._outcome = decision.outcome
-        has_failed = decision.outcome != "accepted" and self.rules.tries is not None
-        if not (has_failed and self._is_final_failure(job, decision)):
-            self._unlock(job)
-            self._redeliveries.send(job, decision)
-        elif (job, decision) not in self._failed[-1:]:
-            self._failed.append((job, decision))
-            self._changed.notify_all()
-        del self._open[job]
-        self.counts[decision.outcome] += 1
+        try:
+            if job._lapse is None:
+                job._outcome = decision.outcome
+            has_failed = decision.outcome != "accepted" and self.rules.tries is not None
+            if not (has_failed and self._is_final_failure(job, decision)):
+                self._redeliveries.send(job, decision)
+            elif (job, decision) not in self._failed[-1:]:
+                self._failed.append((job, decision))
+                self._changed.notify_all()
+            del self._open[job]
+            self.counts[decision.outcome] += 1
+        except BaseException:  # A signal handler has raised, perhaps after the decision was sent.
+            if job in self._open and not is_repeated:
+                self._end(job, decision, is_repeated=True)
+            raise
 
     def _is_final_failure(self, job: Job, decision: Decision) -> bool:
         if decision.outcome == "released":
@@ -231,12 +214,7 @@ class HeldJobs:
 
     def _send(self, job: Job, decision: Decision) -> None:
         with self._lock:
-            self._unlock(job)
             self._redeliveries.send(job, decision)
-
-    def _unlock(self, job: Job) -> None:
-        if self._locked.get(job._identity) is job:  # Otherwise a later try has the lock.
-            del self._locked[job._identity]
 
     def _watch(self) -> None:
         while True:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from pabal._base.arguments import INT32, Connected, text
 from pabal._base.display import readable
@@ -13,12 +14,11 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import time_until
 from pabal._client.dead_letters.final_error import FinalError
 from pabal._client.running.failures import reason_of
+from pabal._core import AcquiredJob
 from pabal.errors import UnsupportedVersionError
 
 if TYPE_CHECKING:
     from typing_extensions import Self
-
-    from pabal._core import _Delivery
 
 Outcome = Literal["accepted", "released", "rejected"]
 
@@ -26,7 +26,8 @@ Outcome = Literal["accepted", "released", "rejected"]
 CODES = {"accepted": 1, "released": 2, "rejected": 3}
 
 
-class Decision(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Decision:
     """The end of a try. Unless it is negative, ``delay_ms`` replaces the group's delay."""
 
     outcome: Outcome
@@ -52,7 +53,7 @@ class Holder(Protocol):
     def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None: ...
 
 
-class Job(Connected):
+class Job(AcquiredJob, Connected):
     """A record of a `pabal.Queue`, which no other worker gets while this one holds it.
 
     ``with job:`` accepts the job at the end of the block. An exception releases the job instead,
@@ -64,7 +65,7 @@ class Job(Connected):
 
     Attributes
     ----------
-    topic, partition, offset, timestamp, timestamp_type, leader_epoch, key, value, headers
+    topic, partition, offset, timestamp, timestamp_type, leader_epoch, key, value
         As in `pabal.Record`.
     delivery_count : int
         1 on the first try.
@@ -79,29 +80,20 @@ class Job(Connected):
     b'to ann' 1
     """
 
-    def __init__(self, delivery: _Delivery, holder: Holder) -> None:
-        (
-            self.topic,
-            self.partition,
-            self.offset,
-            self.timestamp,
-            self.timestamp_type,
-            self.leader_epoch,
-            self.key,
-            self.value,
-            headers,
-            self.delivery_count,
-            self._was_abandoned,  # Its previous try; None if the brokers are not pabal's.
-            self._identity,  # The same for all tries.
-            self._receipt,
-        ) = delivery
-        self.headers: list[tuple[str, bytes | None]] = list(headers)
-        self._as_sent = (self.key, self.value, headers)
-        self._is_suspect = False  # Whether the previous try may have killed its worker.
-        self._holder = holder
-        self._deadline = math.inf  # When `job_timeout` ends, by `monotonic`.
-        self._outcome: Outcome | None = None  # The caller's decision.
-        self._lapse: str | None = None  # Why the queue has taken the job back.
+    # The core makes the jobs of a fetch, and `HeldJobs.add` sets these.
+    __slots__ = ("_deadline", "_holder", "_is_suspect", "_lapse", "_outcome", "key", "value")
+    key: Any
+    value: Any
+    _holder: Holder
+    _is_suspect: bool  # Whether the previous try may have killed its worker.
+    _deadline: float  # When `job_timeout` ends, by `monotonic`.
+    _outcome: Outcome | None  # The caller's decision.
+    _lapse: str | None  # Why the queue has taken the job back.
+
+    @cached_property
+    def headers(self) -> list[tuple[str, bytes | None]]:
+        """Pairs of a name and bytes or None, in their order."""
+        return list(self._sent_headers)
 
     def accept(self) -> None:
         """Finish the job, so that it does not come again.

@@ -1,4 +1,4 @@
-"""What a worker remembers of its decisions, for the jobs that it gets again.
+"""What a worker remembers of its tries, for the jobs that it gets again.
 
 A new leader knows nothing of its predecessor's locks. It delivers those jobs again with the same
 delivery count, while the old leader refuses the decisions on them.
@@ -22,7 +22,7 @@ _Sent = dict[bytes, tuple[int, Decision]]  # The try and the decision, by the jo
 
 
 class Redeliveries:
-    """The recent decisions of one queue, in bounded memory. The caller keeps other threads out.
+    """The locks and recent decisions of one queue. The caller keeps other threads out.
 
     The decisions between two fetches are confirmed together, if the brokers have answered all of
     them, and refused none. A confirmed job comes again only on purpose, after a reset of the group.
@@ -30,6 +30,7 @@ class Redeliveries:
 
     def __init__(self, core: _core.ShareConsumer) -> None:
         self._core = core
+        self._locked: dict[bytes, Job] = {}  # Until the core has the decision.
         self._newer: _Sent = {}
         self._older: _Sent = {}  # They wait for the answer to `_wish`.
         self._wish = 0
@@ -37,15 +38,38 @@ class Redeliveries:
         self._doubtful: dict[bytes, tuple[int, Decision, float]] = {}  # With their expiry.
         self._harmless: dict[bytes, int] = {}  # The last try that this worker has survived.
 
+    def admit(self, jobs: dict[bytes, Job], is_run: bool) -> list[Job]:
+        """Return the jobs of a fetch that this worker has neither begun nor decided.
+
+        A try that it has begun goes on under the new lock. In a run, that also holds for a later
+        try, which would otherwise run beside the earlier one.
+        """
+        for identity in jobs.keys() & self._locked.keys():
+            begun = self._locked[identity]
+            if is_run or begun.delivery_count == jobs[identity].delivery_count:
+                begun._take_lock_of(jobs.pop(identity))
+        for job, decision in self._lost_decisions(jobs).items():
+            self.send(jobs.pop(job._identity), decision)
+        self._locked |= jobs
+        return list(jobs.values())
+
     def send(self, job: Job, decision: Decision) -> None:
         """Pass a decision on to the brokers, and remember it."""
-        self._newer[job._identity] = job.delivery_count, decision
-        self._core.decide(job._receipt, CODES[decision.outcome], decision.delay_ms)
+        if self._locked.get(identity := job._identity) is job:  # Or a later try has the lock.
+            del self._locked[identity]
+        self._newer[identity] = job.delivery_count, decision
+        job._decide(CODES[decision.outcome], decision.delay_ms)
         if decision.outcome == "released":
-            self._harmless[job._identity] = job.delivery_count
+            self._harmless[identity] = job.delivery_count
             self._harmless = _bounded(self._harmless)
 
-    def lost_decisions(self, jobs: dict[bytes, Job]) -> dict[Job, Decision]:
+    def give_back(self, job: Job) -> None:
+        """Leave a job that has not begun to any worker."""
+        if self._locked.get(job._identity) is job:
+            del self._locked[job._identity]
+        job._give_back()
+
+    def _lost_decisions(self, jobs: dict[bytes, Job]) -> dict[Job, Decision]:
         """Return this worker's unconfirmed decisions on the same tries as those of a fetch."""
         for _ in range(2):
             self._forget_confirmed()

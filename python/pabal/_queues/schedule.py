@@ -8,12 +8,14 @@ be such a try. A job that has only failed is no suspect, and holds up no other.
 
 A fetch costs more than a quick function, so such a run takes a few milliseconds of work ahead. The
 pace since the last fetch tells how much that is. Jobs that then wait behind a slow one go back.
+Each worker takes them one after another in its `Turn`, without the run's lock.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from pabal._queues.held_jobs import HeldJobs
 from pabal._queues.job import Job
@@ -27,22 +29,40 @@ _LONE_TRIES = 3  # Some are spare, since a crash also costs the jobs of a fetch 
 _LONE_FETCHES = 16  # After such a try. The leaders' other partitions may have their turns first.
 
 
+class Turn:
+    """The jobs that one worker runs in a row."""
+
+    def __init__(self, job: Job) -> None:
+        self.job: Job | None = job  # None between two jobs.
+        self.is_over = False  # No further job begins.
+
+    def end_at(self, job: Job) -> bool:
+        """Let no further job begin, and return whether this one is the last.
+
+        The worker clears `job` before it reads `is_over`, so one of the two sees the other's step.
+        """
+        self.is_over = True
+        return self.job is job
+
+
 class Schedule:
     """The jobs of one run. The caller keeps other threads out.
 
     Attributes
     ----------
-    running : set of Job
-        Those that have begun, and have neither ended nor exceeded their time.
+    running : set of Turn
+        Those that have begun, and have neither ended nor exceeded a job's time.
+    ready : deque of Job
+        Those that may begin. A worker whose turn goes on takes the first one at any time.
     """
 
     def __init__(self, jobs: HeldJobs, concurrency: int) -> None:
-        self.running: set[Job] = set()
+        self.running: set[Turn] = set()
+        self.ready: deque[Job] = deque()
         self._jobs = jobs
         self._concurrency = concurrency
-        self._ready: deque[Job] = deque()
         self._last_tries: deque[Job] = deque()  # They wait for their turn.
-        self._alone: Job | None = None
+        self._alone: Turn | None = None
         self._lone_fetches = 0  # So many more take one job, and only while the worker has none.
         self._is_wary = True
         self._is_wound_down = False
@@ -50,7 +70,7 @@ class Schedule:
         self._are_first_tries = False  # The jobs of the last fetch.
         self._fetched_at = 0.0
         self._paced_from: float | None = None  # None while nothing runs because of a fetch.
-        self._ended_count = 0  # Since then.
+        self._held_count = 0  # The jobs since then, whether they have ended or not.
 
     def begin_fetch(self, now: float) -> int:
         """Return how many jobs to take now; 0 if there is to be no fetch."""
@@ -60,8 +80,9 @@ class Schedule:
             return int(free == self._concurrency)
         worked = (now - (self._paced_from or self._fetched_at)) * (len(self.running) + 1)
         growth = _AHEAD_SECONDS / max(worked, _AHEAD_SECONDS / _GROWTH)
-        ahead_count = min(int(self._ended_count * growth), _MOST_AHEAD)
-        self._paced_from, self._ended_count = now if free < self._concurrency else None, 0
+        unended_count = self._concurrency - free
+        ahead_count = min(int(max(self._held_count - unended_count, 0) * growth), _MOST_AHEAD)
+        self._paced_from, self._held_count = now if unended_count else None, unended_count
         if self._is_wary:
             return 1
         return free + ahead_count if self._gives_back and self._are_first_tries else free
@@ -85,7 +106,8 @@ class Schedule:
         # The jobs of a dead worker come back together, so the first one speaks for the others.
         self._is_wary = not jobs or any(count <= 1 for count in tries_left.values())
         self._last_tries += (job for job, count in tries_left.items() if not count)
-        self._ready += [job for job in jobs if tries_left.get(job, 1)]
+        self.ready += [job for job in jobs if tries_left.get(job, 1)] if tries_left else jobs
+        self._held_count += len(jobs)
         # Only pabal's brokers take an unstarted job back without counting a try.
         is_pabal = bool(jobs) and jobs[0]._was_abandoned is not None
         self._gives_back = is_pabal and (rules.tries or 0) >= _SAFE_TRIES
@@ -94,28 +116,31 @@ class Schedule:
     def stalled(self, now: float) -> list[Job]:
         """Return the jobs that should wait no longer."""
         is_late = now - self._fetched_at >= _STALL_SECONDS
-        return [self._ready.pop() for _ in range(-self._free())] if is_late else []
+        jobs = _taken(self.ready.pop, -self._free() if is_late else 0)
+        self._held_count -= len(jobs)
+        return jobs
 
     def can_begin(self) -> bool:
-        """Return whether `begin` would return a job."""
-        if self._ready:
+        """Return whether `begin` may return a turn."""
+        if self.ready:
             is_left = self._is_wound_down and self._gives_back
             return len(self.running) < self._concurrency and not is_left
         return bool(self._last_tries) and not self.running
 
-    def begin(self) -> Job:
-        """Return the next job."""
-        if self._ready:
-            job = self._ready.popleft()
+    def begin(self) -> Turn | None:
+        """Return a turn that begins with the next job."""
+        if jobs := _taken(self.ready.popleft, 1):
+            turn = Turn(jobs[0])
+        elif self._last_tries and not self.running:
+            turn = self._alone = Turn(self._last_tries.popleft())
         else:
-            job = self._alone = self._last_tries.popleft()
-        self.running.add(job)
-        return job
+            return None
+        self.running.add(turn)
+        return turn
 
-    def end(self, item: Job) -> None:
-        """Forget a job."""
+    def end(self, item: Turn) -> None:
+        """Forget a turn."""
         self.running.discard(item)
-        self._ended_count += 1
 
     def wind_down(self) -> None:
         """Begin only the jobs that could lose a try by being given back."""
@@ -123,10 +148,18 @@ class Schedule:
 
     def abandon(self) -> list[Job]:
         """Return the jobs that wait, which will not begin any more."""
-        jobs = [*self._ready, *self._last_tries]
-        self._ready.clear()
+        jobs = [*_taken(self.ready.popleft, len(self.ready)), *self._last_tries]
         self._last_tries.clear()
         return jobs
 
     def _free(self) -> int:
-        return self._concurrency - len(self.running) - len(self._ready)
+        return self._concurrency - len(self.running) - len(self.ready)
+
+
+def _taken(pop: Callable[[], Job], most: int) -> list[Job]:
+    """Return the jobs that the workers have not taken first."""
+    jobs = []
+    with suppress(IndexError):
+        while len(jobs) < most:
+            jobs.append(pop())
+    return jobs

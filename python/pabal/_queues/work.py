@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
@@ -22,7 +22,7 @@ from pabal._host.blocking import WouldBlock, may_block
 from pabal._queues.backlog import Backlog
 from pabal._queues.client import BRIEF_END, QueueClient
 from pabal._queues.job import ACCEPTED, Job
-from pabal._queues.schedule import Schedule
+from pabal._queues.schedule import Schedule, Turn
 
 POLL_SECONDS = 1.0
 
@@ -79,9 +79,12 @@ class JobWork:
         goes_on = self._watch()
         with run.lock:
             count = self.schedule.begin_fetch(monotonic()) if goes_on else 0
+            is_idle = not (self.schedule.running or self.schedule.ready)
         if not count:
             run.wait(SLICE_SECONDS)
             return True
+        if backlog is not None and is_idle and backlog.may_be_empty and backlog.is_empty():
+            return False
         timeout = POLL_SECONDS if backlog is None else backlog.wait()
         jobs = self._queue.take(timeout, count, self._watch, is_run=True)
         with run.lock:
@@ -92,8 +95,9 @@ class JobWork:
             self._queue.settle(BRIEF_END)
         with run.lock:
             self.schedule.add(jobs[:kept], monotonic())
-            is_idle = not (jobs or self.schedule.running)
-        return not (backlog is not None and is_idle and run.goes_on() and backlog.is_empty())
+        if backlog is not None:
+            backlog.note_poll(len(jobs), count)
+        return True
 
     def wake(self) -> None:
         """Do nothing: a step that waits for jobs has nothing else to do."""
@@ -106,56 +110,69 @@ class JobWork:
         if self._backlog is not None:
             self._backlog.close()
 
-    def prepare(self, item: Job) -> Job | None:
-        """Begin the job's time and deserialize it."""
-        if self._run.errors:  # Such as SystemExit, after which the function is not called again.
-            self._queue.hand_back([item])
-            return None
-        if self._queue.may_wait and not may_block.get():
-            raise WouldBlock(partial(self.prepare, item))
-        try:
-            return item if self._queue.prepare(item, self._run.goes_on) else None
-        except BaseException as error:  # No fault of the job, which the queue has kept.
-            self._run.fail(error)
-            return None
-
-    def move_on(self, item: Job) -> bool:
-        """Return False: a job has one call."""
-        return False
+    def arguments(self, turn: Turn, /) -> Iterator[Job]:
+        """Yield the turn's job, accept it, and go on with the next while any is ready."""
+        run, queue, take = self._run, self._queue, self.schedule.ready.popleft
+        while (job := turn.job) is not None:
+            if queue.may_wait and not may_block.get():
+                raise WouldBlock(partial(queue.prepare, job, run.goes_on))
+            try:
+                if is_due := not run.errors:
+                    is_due = queue.prepare(job, run.goes_on)
+                else:  # Such as SystemExit, after which the function is not called again.
+                    queue.hand_back([job])
+            except BaseException as error:  # No fault of the job, which the queue has kept.
+                run.fail(error)
+                is_due = False
+            if is_due:
+                yield job
+                if job._outcome is None:
+                    queue.jobs.decide(job, ACCEPTED)
+            turn.job = None
+            if not turn.is_over and run.goes_on():
+                try:
+                    turn.job = take()
+                except IndexError:
+                    return
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether there are sends to wait for."""
         return error is None and sends is not None and not sends.wait(0)
 
-    def conclude(self, item: Job, error: BaseException | None, sends: Sends | None) -> None:
-        """Accept the job once its sends are acknowledged, or release it."""
+    def conclude(self, turn: Turn, /, error: BaseException | None, sends: Sends | None) -> None:
+        """Accept the turn's last job once its sends are acknowledged, or release it."""
+        if (job := turn.job) is None:
+            return
         if error is None and sends is not None:
             while not greenlets.wait_for(sends.wait, SLICE_SECONDS):
-                if not self._queue.jobs.is_open(item):
+                if not self._queue.jobs.is_open(job):
                     return
             error = sends.take_error()
         if error is None:
-            if item._outcome is None:
-                self._queue.jobs.decide(item, ACCEPTED)
+            if job._outcome is None:
+                self._queue.jobs.decide(job, ACCEPTED)
         elif isinstance(error, NotRunError):
-            item.fail(f"its {error}")
+            job.fail(f"its {error}")
         elif isinstance(error, Exception) and ends_run(error):
-            self._queue.jobs.give_back([item])
+            self._queue.jobs.give_back([job])
         elif isinstance(error, loaded("asyncio", "CancelledError", ())):
-            item.fail("its task was cancelled")
+            job.fail("its task was cancelled")
         else:
-            item.__exit__(type(error), error, None)
+            job.__exit__(type(error), error, None)
 
     def _watch(self) -> bool:
         """Give up the jobs that have exceeded their time, and return whether the run goes on."""
         if (now := monotonic()) - self._checked_at >= SLICE_SECONDS:
             self._checked_at = now
+            jobs = self._queue.jobs
             with self._run.lock:
-                running = list(self.schedule.running)
+                running = {turn: job for turn in self.schedule.running if (job := turn.job)}
                 stalled = self.schedule.stalled(now)
-            self._queue.jobs.give_back(stalled)
+            jobs.give_back(stalled)
             for worker in self._run.busy_workers.copy():
-                if worker.is_in_line:  # For a transaction, which is no fault of its job.
-                    self._queue.jobs.restart(worker.item)
-            self._run.give_up([job for job in running if not self._queue.jobs.check_time(job)])
+                # The wait for a transaction is no fault of the job.
+                if (job := running.get(worker.item)) and worker.is_in_line:
+                    jobs.restart(job)
+            late = [turn for turn, job in running.items() if not jobs.check_time(job)]
+            self._run.give_up([turn for turn in late if turn.end_at(running[turn])])
         return self._run.goes_on()

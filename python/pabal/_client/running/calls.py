@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 import math
 from collections import deque
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from itertools import chain
 
 from pabal._base.real_time import monotonic
 from pabal._client.consuming.feed import Feed
@@ -50,32 +51,28 @@ class Calls:
         # The thread that removes a call from here decides its outcome.
         self._open: dict[Call, bool] = {}
 
-    def prepare(self, call: Call, /) -> Record | list[Record]:
-        """Begin the call's time, and deserialize its records."""
+    def arguments(self, call: Call, /) -> Iterator[Record | list[Record]]:
+        """Begin the call's time, and yield its batch, or each record that it reaches."""
         self._open[call] = True
-        item = call.item
+        item, read, goes_on = call.item, self._feed.deserialized, self._run.goes_on
         if item.has_timed_out:  # A worker has to fail it, because a dead letter takes time.
             item.has_timed_out = False
             raise TimeoutError(f"it ran longer than job_timeout, {self._plan.job_timeout:g} s")
-        if not (self._deserializes or self._has_batches):
-            return call.record
         try:
-            if not self._has_batches:
-                return self._feed.deserialized(call.record)
-            records = item.records if isinstance(item, Batch) else [call.record]
-            return list(map(self._feed.deserialized, records) if self._deserializes else records)
+            if self._has_batches:
+                records = item.records if isinstance(item, Batch) else [call.record]
+                yield list(map(read, records) if self._deserializes else records)
+                return
+            for record in chain([call.record], call.later):
+                call.record = record
+                yield read(record) if self._deserializes else record
+                if not goes_on():
+                    return
         except Exception as error:
             call.is_unreadable = True
             if self._plan.spans is not None and item.count == 1:
                 self._plan.spans.note_unreadable(call.record, error)
             raise
-
-    def move_on(self, call: Call, /) -> bool:
-        """Go to the next record of a stretch, and return whether there is one."""
-        if not self._run.goes_on() or (record := next(call.later, None)) is None:
-            return False
-        call.record = record
-        return True
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether there may be sends or a dead letter to wait for."""

@@ -130,19 +130,19 @@ class Tasks:
     ) -> Literal["cancelled", "sent", None]:
         run, calls = self._run, self._run.work.calls
         failure: BaseException | None = None
+        arguments, without_blocking = calls.arguments(item), self._without_blocking.copy()
         try:
             while True:
                 try:
-                    argument = self._without_blocking.copy().run(calls.prepare, item)
+                    argument = without_blocking.run(next, arguments, None)
                 except WouldBlock:
-                    argument = await self._in_thread(partial(calls.prepare, item))
+                    arguments = calls.arguments(item)
+                    argument = await self._in_thread(partial(next, arguments, None))
                 if argument is None:
-                    return None
+                    break
                 if (result := await self._function(argument)) is not None:
                     await await_result(result)
                 if sends or monotonic() > turn_ends or _has_changed(context):
-                    break
-                if not calls.move_on(item):
                     break
         except BaseException as error:
             failure = error

@@ -5,7 +5,7 @@ from __future__ import annotations
 import queue
 import threading
 from contextvars import copy_context
-from typing import Any, Literal
+from typing import Any
 
 from pabal._base.real_time import monotonic
 from pabal._client.running.dispatcher import Dispatcher
@@ -23,7 +23,6 @@ class Threads:
         self._function = function
         self._most = concurrency
         self._run = run
-        self._calling = run.work.calls
         self._context = copy_context()
         # gevent may have replaced this class since the import.
         self._calls: queue.SimpleQueue[bool] = queue.SimpleQueue()  # False ends a thread.
@@ -63,35 +62,27 @@ class Threads:
         self._calls.put(False)
 
     def _work(self, worker: RunWorker) -> None:
-        run, is_greenlet = self._run, greenlets.are_threads()
-        turn_ends = monotonic() + TURN_SECONDS
+        run, calls, function = self._run, self._run.work.calls, self._function
+        turn_ends = monotonic() + TURN_SECONDS if greenlets.are_threads() else None
         current_sends.set(sends := Sends())
-        item = run.next(worker)
-        while item is not None:
-            if (outcome := copy_context().run(self._call, item, sends)) == "sent":
+        while (item := run.next(worker)) is not None:
+            failure = None
+            try:
+                for argument in calls.arguments(item):
+                    if (result := copy_context().run(function, argument)) is not None:
+                        wait_for_result(result)
+                    if sends or (turn_ends and monotonic() > turn_ends):
+                        break
+            except BaseException as error:
+                failure = error
+                if ends_run(error):
+                    run.fail(error)
+            if (sent := sends or None) is not None:
                 current_sends.set(sends := Sends())
-            if is_greenlet and monotonic() > turn_ends:
+            try:
+                calls.conclude(item, failure, sent)
+            except BaseException as error:
+                run.fail(error)
+            if turn_ends and monotonic() > turn_ends:
                 greenlets.give_way()
                 turn_ends = monotonic() + TURN_SECONDS
-            if outcome != "goes on":
-                item = run.next(worker)
-
-    def _call(self, item: object, sends: Sends) -> Literal["goes on", "sent", None]:
-        run, calls, failure = self._run, self._calling, None
-        try:
-            if (argument := calls.prepare(item)) is None:
-                return None
-            if (result := self._function(argument)) is not None:
-                wait_for_result(result)
-        except BaseException as error:
-            failure = error
-            if ends_run(error):
-                run.fail(error)
-        sent = sends or None
-        if failure is None and sent is None and calls.move_on(item):
-            return "goes on"
-        try:
-            calls.conclude(item, failure, sent)
-        except BaseException as error:
-            run.fail(error)
-        return None if sent is None else "sent"

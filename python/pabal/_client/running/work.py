@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any, Protocol, TypeVar
 
@@ -94,20 +94,18 @@ class Stoppable(Protocol):
 class Calling(Protocol[Given]):
     """What a worker does before and after each call."""
 
-    def prepare(self, item: Given, /) -> object | None:
-        """Return the function's argument, or None to leave the call out.
+    def arguments(self, item: Given, /) -> Iterator[object]:
+        """Yield the function's argument for each call of the item.
 
-        In an event loop it may raise `WouldBlock`, and is then called again in a thread.
+        The worker asks for the next one only after a call without an error or a send. In an event
+        loop it may raise `WouldBlock`, and a new iterator then takes that step in a thread.
         """
-
-    def move_on(self, item: Given, /) -> bool:
-        """After a call without an error or a send, return whether the item has another call."""
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether `conclude` must stay out of an event loop."""
 
     def conclude(self, item: Given, /, error: BaseException | None, sends: Sends | None) -> None:
-        """Take the outcome of a call, and the records that it has sent."""
+        """Take the outcome of the item's last call, and the records that it has sent."""
 
 
 class Work(Protocol[T]):
