@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 import zlib
-from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -111,8 +110,7 @@ def tally(keys: Any, key_serializer: Serializer | Format | None, topic: str) -> 
 
     distinct = sent = identities(given)
     if counts is None:
-        counter = Counter(sent)
-        distinct, counts = list(counter), list(counter.values())
+        distinct, counts = _core.key_counts(sent)
     elif not is_plain and len(distinct := list(dict.fromkeys(sent))) < len(sent):
         counts = summed(_indexes(sent, distinct), counts, len(distinct))
     if not is_plain:

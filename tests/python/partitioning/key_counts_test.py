@@ -101,3 +101,11 @@ def test_studies_with_the_same_keys_are_equal_also_after_pickling():
     keys = drawn(range(50))
     for study in (lambda k: explore.add_partitions(k, 5, 7), lambda k: explore.compare(k, 5)):
         assert pickle.loads(pickle.dumps(study(keys))) == study(pl.Series(keys)) != study(keys[:9])
+
+
+@pytest.mark.parametrize("count", [0, 1, 20_000])
+@pytest.mark.parametrize("make", [str, lambda n: n << 40, lambda n: -n, lambda n: b"%d" % n])
+def test_a_list_is_counted_as_a_counter_does(make, count):
+    keys = [make(n) if n else None for n in drawn(range(5000), count)]
+    found = tally(keys, None, "topic")
+    assert list(zip(found.keys, found.counts, strict=True)) == list(Counter(keys).items())
