@@ -228,7 +228,7 @@ class QueueClient:
             while self.jobs.restart(job):
                 try:
                     self._deserialize(job)
-                    return self.jobs.is_open(job)
+                    return job._outcome is None and job._lapse is None
                 except RegistryUnavailableError as error:
                     self.jobs.pause(job)
                     failures += 1

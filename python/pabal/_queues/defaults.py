@@ -67,25 +67,28 @@ def give(
     group: str,
     topics: Collection[str],
     chosen: Collection[str],
+    known: Mapping[str, ConfigEntry] | None,
     *,
     is_new: bool,
     is_mixed: bool,
 ) -> dict[str, str]:
     """Give a group the defaults for what is neither ``chosen`` nor set.
 
+    ``known`` has the group's settings, if they have just been read and not changed.
+
     It returns all that is set and not ``chosen``, also by a worker that starts at the same time.
     While some nodes run Kafka, the group gets only Kafka's settings. It raises an error if the
     group would skip, drop or run the wrong jobs, because a default cannot be stored.
     """
 
-    def describe() -> dict[str, ConfigEntry]:
-        found = clients.admin.describe_configs("group", group)
+    def describe(known: Mapping[str, ConfigEntry] | None = None) -> dict[str, ConfigEntry]:
+        found = known or clients.admin.describe_configs("group", group)
         return {name: found[name] for name in found if not (is_mixed and is_pabals(name))}
 
     def is_free(name: str) -> bool:
         return name not in chosen and (name not in entries or entries[name].source != "group")
 
-    entries = describe()
+    entries = describe(known)
     wanted = {START: "earliest"}
     if is_free(DEAD_LETTER_TOPIC):
         wanted |= {DEAD_LETTER_TOPIC: _prepared_topic(clients, group, topics), COPIES: "true"}

@@ -150,7 +150,10 @@ def agree(
             _log.warning(
                 "%s sets %s=%s for all workers of %s", wish.argument, name, wish.value, group
             )
-    found = defaults.give(clients, group, topics, wishes, is_new=is_new, is_mixed=bool(kafka))
+    known = None if is_new or missing else entries
+    found = defaults.give(
+        clients, group, topics, wishes, known, is_new=is_new, is_mixed=bool(kafka)
+    )
     given = {name: value for name, value in found.items() if value != values[name]}
     values |= given
     if is_new or changes or given:

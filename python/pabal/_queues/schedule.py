@@ -23,7 +23,7 @@ from pabal._queues.job import Job
 _AHEAD_SECONDS = 0.01  # Of work.
 _STALL_SECONDS = 0.05
 _GROWTH = 4  # Jobs ahead for each that has ended. A few quick ones say little about the next.
-_MOST_AHEAD = 500  # As Kafka's max.poll.records. The workers of a partition share 2,000 locks.
+_MOST_AHEAD = 1000  # The workers of a partition share 2,000 locks.
 _SAFE_TRIES = 3  # The first try, one beside other suspects, and a last one alone.
 _LONE_TRIES = 3  # Some are spare, since a crash also costs the jobs of a fetch that is under way.
 _LONE_FETCHES = 16  # After such a try. The leaders' other partitions may have their turns first.
@@ -158,7 +158,7 @@ class Schedule:
 
 def _taken(pop: Callable[[], Job], most: int) -> list[Job]:
     """Return the jobs that the workers have not taken first."""
-    jobs = []
+    jobs: list[Job] = []
     with suppress(IndexError):
         while len(jobs) < most:
             jobs.append(pop())
