@@ -88,7 +88,7 @@ class Holder:
         self.polled: PolledRecords | None = None  # Until `Holders.note` takes it over.
 
 
-POLLS = Holder()
+POLLS: Holder = Holder()
 
 
 class _Work(NamedTuple):

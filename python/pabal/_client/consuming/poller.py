@@ -120,7 +120,7 @@ class Poller:
         """Return them as an Arrow batch."""
         return self.core.poll_arrow(most, holder.number)
 
-    def take_list(self, most: int, _: Holder) -> RecordList:
+    def take_list(self, most: int, _holder: Holder) -> RecordList:
         """Return them without a Python object for each. The consumer has no group."""
         records = RecordList()
         for *_, run in self.core.sift(0, most, RecordSieve()):
