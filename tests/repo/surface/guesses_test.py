@@ -279,7 +279,8 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
 
 
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
-    stand_ins = {"job": object.__new__(pabal.Job), "running": object.__new__(Running)}
+    methods = dict(inspect.getmembers(pabal.Job, inspect.isfunction))  # Only the core makes jobs.
+    stand_ins = {"job": type("Job", (), methods)(), "running": object.__new__(Running)}
     stand_ins["pabal_cluster"] = names["cluster"]
     stand_ins["spread"] = pabal.explore.spread(["ann"], 3)
     stand_ins["growth"] = pabal.explore.add_partitions(["ann"], 3, 4)
