@@ -233,9 +233,11 @@ std::optional<std::string_view> CsvBlock::cell(std::size_t row, std::size_t colu
     return std::string_view(text_.data() + span.start, static_cast<std::size_t>(span.size));
 }
 
-std::optional<std::string_view> CsvBlock::value(std::size_t row, std::size_t column) const {
-    const auto text = cell(row, column);
-    return text && std::ranges::count(syntax_.null_values, *text) == 0 ? text : std::nullopt;
+std::string_view CsvBlock::value(std::size_t row, std::size_t column) const {
+    const Span span = cells_.at((row * syntax_.width) + column);
+    if (span.size < 0) return {};
+    const std::string_view text(text_.data() + span.start, static_cast<std::size_t>(span.size));
+    return std::ranges::count(syntax_.null_values, text) == 0 ? text : std::string_view();
 }
 
 [[gnu::flatten]] std::vector<std::vector<std::string_view>> CsvBlock::samples(
@@ -243,7 +245,7 @@ std::optional<std::string_view> CsvBlock::value(std::size_t row, std::size_t col
     std::vector<Samples> samples(columns.size());
     for (std::size_t row = 0, count = row_count(); row < count; ++row) {
         for (std::size_t at = 0; at < columns.size(); ++at)
-            if (const auto text = value(row, columns[at])) samples[at].add(*text);
+            if (const auto text = value(row, columns[at]); text.data()) samples[at].add(text);
     }
     std::vector<std::vector<std::string_view>> found;
     for (Samples& some : samples) found.push_back(some.take());
@@ -271,16 +273,16 @@ std::vector<std::size_t> CsvBlock::rows_with(const std::vector<std::string>& lab
 
 [[gnu::flatten]] char* CsvBlock::write_json(std::size_t row, std::size_t column, CellForm form,
                                             char* to) const {
-    const auto text = value(row, column);
-    if (!text) return put("null", to);
-    const CellShape shape = form == CellForm::text ? CellShape{} : shape_of_cell(*text);
+    const std::string_view text = value(row, column);
+    if (text.data() == nullptr) return put("null", to);
+    const CellShape shape = form == CellForm::text ? CellShape{} : shape_of_cell(text);
     if (shape.form != form && (shape.form != CellForm::integer || form != CellForm::real))
         return nullptr;
     if (form == CellForm::timestamp || form == CellForm::timestamptz)
-        return write_time_cell(*text, shape, to);
-    if (form == CellForm::boolean) return text->size() == 4 ? put("true", to) : put("false", to);
-    if (form == CellForm::integer || form == CellForm::real) return put(*text, to);
-    spell_json_string(*text, [&to](auto part) {
+        return write_time_cell(text, shape, to);
+    if (form == CellForm::boolean) return text.size() == 4 ? put("true", to) : put("false", to);
+    if (form == CellForm::integer || form == CellForm::real) return put(text, to);
+    spell_json_string(text, [&to](auto part) {
         if constexpr (std::is_same_v<decltype(part), char>) {
             *to++ = part;
         } else {

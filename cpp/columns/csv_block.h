@@ -66,7 +66,8 @@ private:
     // Both add the cell at a position, and return the position after it, or nothing.
     std::optional<std::size_t> add_bare(std::size_t at);
     std::optional<std::size_t> add_quoted(std::size_t at);
-    std::optional<std::string_view> value(std::size_t row, std::size_t column) const;
+    // Has no data for a null. Copying an optional would stall the processor at each cell.
+    std::string_view value(std::size_t row, std::size_t column) const;
 
     CsvSyntax syntax_;
     std::array<bool, 256> ends_bare_cell_{};

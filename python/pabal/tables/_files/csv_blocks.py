@@ -90,8 +90,10 @@ def observe_blocks(table: CsvRows, reader: LineReader) -> None:
         samples = _samples(table, block := split_block(table, text))
         return block, samples, table.doubtful_rows(block, samples.get(0))
 
-    # A few rows show most columns of text, whose other cells then need no look.
-    for block, samples, rows in map_ahead(survey, _texts(table, reader, starts_small=True)):
+    # The first rows show most columns of text, whose other cells then need no look. Judging the
+    # samples costs the same for each column, whatever the size of the block.
+    texts = _texts(table, reader, scale=min(1 + len(table.columns) // 12, 8))
+    for block, samples, rows in map_ahead(survey, texts):
         _observe(table, block, samples)
         _check(table, reader, block, rows)
 
@@ -140,7 +142,7 @@ def split_block(table: CsvRows, text: bytes, null_values: list[str] | None = Non
     return block
 
 
-def _texts(table: CsvRows, reader: LineReader, *, starts_small: bool = False) -> Iterator[bytes]:
+def _texts(table: CsvRows, reader: LineReader, scale: int = 1) -> Iterator[bytes]:
     """Return all rows below the header, many at a time."""
     if table.layout is None:
         raise IrregularFileError("the file is empty")
@@ -148,7 +150,7 @@ def _texts(table: CsvRows, reader: LineReader, *, starts_small: bool = False) ->
     for line in islice(reader.lines(), table.layout.last_header_line):
         reader.text(line)
     reader.seek(reader.place)
-    return _whole_rows(reader.texts(starts_small=starts_small))
+    return _whole_rows(reader.texts(scale))
 
 
 def _whole_rows(texts: Iterator[bytes]) -> Iterator[bytes]:

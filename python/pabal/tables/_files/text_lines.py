@@ -29,7 +29,7 @@ __all__ = [
 
 _HEAD_BYTES = 4096
 _BLOCK_BYTES = 128 << 10
-_TEXT_BYTES = 2 << 20
+_TEXT_BYTES = 512 << 10  # The memory for larger ones would not be used again, but mapped anew.
 _GZIP = b"\x1f\x8b\x08"
 _WIDE = ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
 # Files that are said to be in EUC-KR have the further syllables of Windows too.
@@ -207,14 +207,14 @@ class LineReader:
                 self._checksum = zlib.crc32(line, self._checksum)
                 yield line
 
-    def texts(self, *, starts_small: bool = False) -> Iterator[bytes]:
+    def texts(self, scale: int = 1) -> Iterator[bytes]:
         """Yield many whole lines at a time, unchanged or converted to UTF-8. Then `seek` again.
 
-        It counts no lines, so a `ValueError` does not say where; `lines` can find that out.
+        The first are few, and the others ``scale`` times as many as usual. It counts no lines, so a
+        `ValueError` does not say where; `lines` can find that out.
         """
-        parts: Iterable[bytes] = iter(partial(self._file.read, _TEXT_BYTES), b"")
-        first = self._rest + self._file.read(_TEXT_BYTES // (16 if starts_small else 1))
-        parts = chain([first], parts)
+        parts: Iterable[bytes] = iter(partial(self._file.read, scale * _TEXT_BYTES), b"")
+        parts = chain([self._rest + self._file.read(_TEXT_BYTES // 4)], parts)
         if self.encoding != "utf-8":
             parts = map(str.encode, codecs.iterdecode(parts, self.encoding))
         held: list[memoryview] = []

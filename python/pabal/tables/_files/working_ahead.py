@@ -15,7 +15,7 @@ from pabal._host.daemon_threads import DaemonThreads
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
-_AHEAD_COUNT = 3
+_AHEAD_COUNT = 4
 
 
 def map_ahead(work: Callable[[_Item], _Result], items: Iterable[_Item]) -> Iterator[_Result]:
