@@ -170,6 +170,7 @@ def test_a_total_that_is_no_sum_is_data(topic, tmp_path, rows):
         ("Total;3;0\na;1;7\nb;2;7", 2),
         ("a;33,3;1\nb;33,3;1\nc;33,3;1\nSumme;100;1", 5),
         ("a;$1,000.50;1\nb;($0.50);1\nSubtotal;$1,000.00;1\nc;$1;1", 4),
+        ("a;NA;1\nb;2;1\nc;5;1\nTotal;7;1", 5),
         ("Total;4;1\na;1;1\nGrand Total;5;1", 4),
         ("a;1;1\n" * 50_000 + "Total;50000;1", 50_002),
     ],

@@ -14,6 +14,7 @@ from pabal.tables._rows.type_names import INT64, is_real
 
 __all__ = [
     "AMOUNTS",
+    "DIGIT",
     "INTEGER",
     "LOOSE",
     "PLAIN",
@@ -38,7 +39,7 @@ _DECORATED = re.compile(
     r"(?P<number>[.,]?\d.*?|(?<=.)-|-(?=.))\s*"
     rf"(?:{_MONEY}|(?P<percent>%))?(?P<after>[-)]?)"
 )
-_DIGIT = re.compile("[0-9]")
+DIGIT = re.compile("[0-9]")
 _CODE_OR_RANK = re.compile(r"[A-Z]{3}-?\d|.*\d[A-Z]{3}$|\W*\d+(\.|[eE]\d+)$")
 _TRUTHS = {
     **dict.fromkeys(("true", "True", "TRUE", "WAHR", "VRAI", "VERO", "WAAR", "PRAWDA"), "true"),
@@ -245,6 +246,6 @@ def looks_like(cell: str) -> str:
     """
     if cell in _TRUTHS:
         return "boolean"
-    if len(cell) > _LONGEST or not _DIGIT.search(cell) or _CODE_OR_RANK.match(cell):
+    if len(cell) > _LONGEST or not DIGIT.search(cell) or _CODE_OR_RANK.match(cell):
         return ""
     return next((family_of(one.kind) for one in _WIDEST if one.fits(cell)), "")

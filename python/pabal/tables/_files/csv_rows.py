@@ -211,7 +211,7 @@ class CsvRows(FileRows):
         if not (missing or is_total(label)) or start in self._texts:
             return True
         if is_total(label) and {looks_like(text) for _, text in others} == {"number"}:
-            if self._form.totals is None and (missing or self._labels_a_sum(label, start, reader)):
+            if self._form.totals is None and (missing or self._labels_a_sum(filled, reader)):
                 raise UnreadableText(
                     f"line {number} looks like a total, since it starts with {label!r}: set "
                     'totals="skip" to leave such rows out, or totals="keep" if they are data'
@@ -231,15 +231,17 @@ class CsvRows(FileRows):
             )
         return True
 
-    def _labels_a_sum(self, label: str, column: int, reader: LineReader) -> bool:
-        """Return whether the first row of the file with a label sums up other rows."""
+    def _labels_a_sum(self, filled: dict[int, str], reader: LineReader) -> bool:
+        """Return whether the first row of the file with this row's label sums up other rows."""
+        column, *numbers = filled
+        label = filled[column]
         if label in self._data_labels:
             return False
         keeping = copy(self)
         keeping._form = CsvFormat(totals="keep")
         with reader.again() as other, suppress(UnreadableText):  # The caller gets to that fault.
             rows = (row for row in keeping.rows(other, is_complete=True) if isinstance(row, list))
-            if sums_up(rows, lambda row: (row[column] or "").strip(_PADDING) == label):
+            if sums_up(rows, lambda row: (row[column] or "").strip(_PADDING) == label, numbers):
                 return True
         self._data_labels.add(label)
         return False
