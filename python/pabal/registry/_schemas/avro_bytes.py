@@ -39,8 +39,8 @@ def _has_length(data: bytes) -> bool:
 
 
 def varint(number: int) -> bytes:
-    """Return the zigzag encoding of a number that is not negative."""
-    number <<= 1
+    """Return the zigzag encoding of a number of up to 64 bits."""
+    number = (number << 1) ^ (number >> 63)
     out = bytearray()
     while number > 0x7F:
         out.append(number & 0x7F | 0x80)

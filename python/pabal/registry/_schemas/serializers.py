@@ -17,7 +17,7 @@ from pabal._protocol.record_codec import Cursor, Malformed
 from pabal.registry._client import References, RegisteredSchema, RegistryClient, is_json_text
 from pabal.registry._schemas.avro_aliases import Aliases
 from pabal.registry._schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
-from pabal.registry._schemas.avro_values import Fitter
+from pabal.registry._schemas.avro_values import AvroWriter, inlined
 from pabal.registry._schemas.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
 from pabal.registry._schemas.schema_imports import (
     add_protobuf_file,
@@ -79,19 +79,16 @@ class AvroSerializer(SchemaSerializer):
         references: References | None = None,
     ) -> None:
         super().__init__(schema, schema_id, registry, subject, auto_register, references)
-        self._avro = library("fastavro", "fastavro")
         self._schema = _parsed_avro(schema, self._imports)
         self._named: dict[str, Any] = {}
-        self._avro.parse_schema(self._schema, self._named)
-        self._fitter = Fitter(self._schema, self._named)
+        library("fastavro", "fastavro").parse_schema(self._schema, self._named)
+        self._writer = AvroWriter(self._schema, self._named)
         self._is_raw = is_bytes(self._schema) and (schema_id is not None or registry is not None)
 
     def _encode(self, data: Any) -> bytes:
         if self._is_raw and isinstance(data, bytes | bytearray | memoryview):
             return without_length(bytes(data))
-        out = io.BytesIO()
-        self._avro.schemaless_writer(out, self._schema, self._fitter.fitted(data), strict=True)
-        return out.getvalue()
+        return self._writer.encoded(data)
 
 
 class AvroDeserializer(SchemaDeserializer):
@@ -289,7 +286,7 @@ class ProtobufSerializer(SchemaSerializer):
         library("google.protobuf", "protobuf")
         self.message_type = message_type
         if schema_id is not None or registry is not None:
-            self._indexes = _indexes_of(_descriptor(message_type))
+            self._indexes = indexes_of(_descriptor(message_type))
         super().__init__(message_type, schema_id, registry, subject, auto_register, None)
 
     def _encode(self, data: Any) -> bytes:
@@ -404,23 +401,7 @@ def _parsed_avro(schema: object, imports: Mapping[str, str]) -> Any:
     for text in imports.values():
         avro.parse_schema(json.loads(text), imported)
     parsed = avro.parse_schema(schema, imported)
-    return avro.parse_schema(_inlined(parsed, imported)) if imports else parsed
-
-
-def _inlined(node: Any, unused: dict[str, Any]) -> Any:
-    """Define each named type where it is first used: fastavro resolves names only in records."""
-    if isinstance(node, list):
-        return [_inlined(branch, unused) for branch in node]
-    if isinstance(node, str):
-        return _inlined(unused[node], unused) if node in unused else node
-    if node["type"] in ("record", "enum", "fixed") and unused.pop(node["name"], None) is None:
-        return node["name"]
-    copy = {key: value for key, value in node.items() if not key.startswith("__")}
-    for key in copy.keys() & {"items", "values"}:
-        copy[key] = _inlined(node[key], unused)
-    if "fields" in node:
-        copy["fields"] = [{**one, "type": _inlined(one["type"], unused)} for one in node["fields"]]
-    return copy
+    return avro.parse_schema(inlined(parsed, imported)) if imports else parsed
 
 
 def _validator(schema: object, imports: Mapping[str, str]) -> Any:
@@ -462,7 +443,7 @@ def _descriptor(message_type: Any) -> Any:
         ) from None
 
 
-def _indexes_of(descriptor: Any) -> bytes:
+def indexes_of(descriptor: Any) -> bytes:
     """A message's path in its file, in Confluent's encoding: one zero for the first message."""
     path: list[int] = []
     while descriptor is not None:
