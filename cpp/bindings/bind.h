@@ -9,6 +9,7 @@ void bind_broker(pybind11::module_& module);
 void bind_faults(pybind11::module_& module);
 void bind_batch_codecs(pybind11::module_& module);
 void bind_avro(pybind11::module_& module);
+void bind_protobuf(pybind11::module_& module);
 void bind_csv(pybind11::module_& module);
 void bind_record_lines(pybind11::module_& module);
 void bind_security(pybind11::module_& module);

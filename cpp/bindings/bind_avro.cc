@@ -3,14 +3,14 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "bindings/arrow_export.h"
-#include "bindings/arrow_stream.h"
 #include "bindings/bind.h"
+#include "bindings/json_array.h"
 #include "columns/avro_json.h"
 
 namespace py = pybind11;
@@ -46,29 +46,9 @@ py::bytes avro_value_as_json(const columns::AvroJson& avro, std::string_view val
     return json;
 }
 
-// Returns the offsets and the data of an array with the JSON of each value, and the reasons for the
-// invalid ones, which are written as null. The values start with `id_bytes` bytes that are skipped.
 py::tuple avro_array_as_json(const columns::AvroJson& avro, const py::object& values,
                              std::size_t id_bytes) {
-    ArrowStream stream(values);
-    if (std::string_view(stream.schema().format) != "Z" || !stream.next())
-        throw py::type_error("expected one Arrow array of large_binary");
-    const ArrowArray& array = stream.array();
-    ColumnBuffer offsets;
-    std::string json;
-    py::dict reasons;
-    push(offsets, std::int64_t{0});
-    for (std::int64_t row = 0; row < array.length; ++row) {
-        const ByteView bytes = between_offsets<std::int64_t>(array, array.offset + row);
-        const std::string_view value(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-        if (const std::string error = avro.append(value.substr(id_bytes), &json); !error.empty()) {
-            reasons[py::int_(row)] = error;
-            json += "null";
-        }
-        push(offsets, static_cast<std::int64_t>(json.size()));
-    }
-    return py::make_tuple(py::bytes(reinterpret_cast<const char*>(offsets.data()), offsets.size()),
-                          py::bytes(json), reasons);
+    return array_as_json(values, id_bytes, std::bind_front(&columns::AvroJson::append, &avro));
 }
 
 }  // namespace

@@ -43,6 +43,7 @@ PYBIND11_MODULE(_core, module) {
     pybind11::register_local_exception_translator(translate_refusal);
     pabal::bindings::Lifetime::watch_process();
     pabal::bindings::bind_avro(module);
+    pabal::bindings::bind_protobuf(module);
     pabal::bindings::bind_csv(module);
     pabal::bindings::bind_record_lines(module);
     pabal::bindings::bind_security(module);

@@ -1,12 +1,14 @@
 // `_core.RowIterator` yields a pabal.tables.Row for each record in some lists of records. It
-// decodes JSON objects, arrays and plain text itself. For any other record it calls
-// `RowDecoder.row`, which defines what a row is, and may skip the record or raise an error.
+// decodes JSON objects, arrays, plain text and known types of Protobuf itself. For any other record
+// it calls `RowDecoder.row`, which defines what a row is, and may skip the record or raise an
+// error.
 #include <pybind11/stl.h>
 #include <structmember.h>
 
 #include <algorithm>
 #include <array>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +18,7 @@
 #include "bindings/bind.h"
 #include "bindings/direct_calls.h"
 #include "bindings/json_decoder.h"
+#include "bindings/protobuf_reader.h"
 #include "bindings/record_list.h"
 #include "bindings/released.h"
 
@@ -50,11 +53,15 @@ py::object plain_text(std::string_view bytes) {
 
 class RowIterator {
 public:
-    RowIterator(const py::iterable& lists, py::object row_of, bool has_shortcut, py::type row_class,
+    RowIterator(const py::iterable& lists, py::object row_of, bool has_shortcut,
+                bool has_plain_values, py::dict protobuf, py::object keep, py::type row_class,
                 py::type headers_class, py::type number_class, std::vector<HeaderPattern> unusual)
         : lists_(py::iter(lists)),
           row_of_(std::move(row_of)),
           has_shortcut_(has_shortcut),
+          has_plain_values_(has_plain_values),
+          protobuf_(std::move(protobuf)),
+          keep_(std::move(keep)),
           row_class_(std::move(row_class)),
           headers_class_(std::move(headers_class)),
           number_class_(std::move(number_class)),
@@ -106,11 +113,11 @@ private:
     // Returns null to leave the record to Python.
     py::object decoded(const client::RecordParts& parts) {
         if (!read_headers(parts)) return {};
-        py::object key =
-            parts.key_size < 0 ? py::none() : plain_text(view_of(parts.key, parts.key_size));
+        const std::string_view key_bytes = view_of(parts.key, parts.key_size);
+        const std::string_view value_bytes = view_of(parts.value, parts.value_size);
+        py::object key = parts.key_size < 0 ? py::none() : plain_text(key_bytes);
         if (!key) return {};
-        py::object value =
-            parts.value_size < 0 ? py::none() : value_of(view_of(parts.value, parts.value_size));
+        py::object value = parts.value_size < 0 ? py::none() : value_of(value_bytes);
         if (!value) return {};
         if (parts.timestamp != timestamp_) timestamp_object_ = py::int_(parts.timestamp);
         timestamp_ = parts.timestamp;
@@ -131,10 +138,29 @@ private:
             char* const slot = reinterpret_cast<char*>(row.ptr()) + slots_[index];
             *reinterpret_cast<PyObject**>(slot) = attributes[index].release().ptr();
         }
+        if (value_bytes.starts_with('\0')) {
+            keep_(row, parts.key_size < 0 ? py::object(py::none()) : py::bytes(key_bytes),
+                  py::bytes(value_bytes));
+        }
         return row;
     }
 
-    py::object value_of(std::string_view bytes) const {
+    py::object message_of(std::string_view bytes) {
+        if (!reader_ || !bytes.starts_with(prefix_)) {
+            if (bytes.size() < 6 || protobuf_.empty()) return {};
+            // After the id comes the number of indexes in zigzag encoding. Most take one byte.
+            const py::bytes prefix(bytes.substr(0, 6 + (static_cast<std::uint8_t>(bytes[5]) / 2)));
+            if (!protobuf_.contains(prefix)) return {};
+            reader_ = protobuf_[prefix].cast<std::shared_ptr<ProtobufReader>>();
+            prefix_ = prefix;
+        }
+        std::string error;  // Python reports it.
+        return reader_->object(bytes.substr(prefix_.size()), &error);
+    }
+
+    py::object value_of(std::string_view bytes) {
+        if (bytes.starts_with('\0')) return message_of(bytes);
+        if (!has_plain_values_) return {};
         // Numbers, truth values, white space and the byte order mark.
         constexpr std::string_view other_json_starts = "-0123456789tf \t\r\n\xEF";
         if (bytes.starts_with('{') || bytes.starts_with('[')) {
@@ -175,6 +201,9 @@ private:
     py::object lists_;  // Null after the last list.
     py::object row_of_;
     bool has_shortcut_;
+    bool has_plain_values_;  // False if every value must have a schema.
+    py::dict protobuf_;      // The reader for each prefix. `row_of_` adds those that it meets.
+    py::object keep_;        // Gets each row that has a schema, with its key and value as bytes.
     py::type row_class_;
     py::type headers_class_;
     py::type number_class_;
@@ -196,6 +225,8 @@ private:
     std::string header_bytes_;
     py::list headers_;
     bool are_headers_usual_ = true;
+    std::string prefix_;
+    std::shared_ptr<ProtobufReader> reader_;
 };
 
 // pybind11's dispatch of `__next__` would take a fifth of the time of a row.
@@ -253,10 +284,12 @@ void bind_row_iterator(py::module_& module) {
         type->ht_type.tp_iternext = next_row;
     });
     py::class_<RowIterator>(module, "RowIterator", iterating)
-        .def(py::init<const py::iterable&, py::object, bool, py::type, py::type, py::type,
-                      std::vector<HeaderPattern>>(),
-             py::arg("lists"), py::arg("row_of"), py::arg("has_shortcut"), py::arg("row_class"),
-             py::arg("headers_class"), py::arg("number_class"), py::arg("unusual_headers"))
+        .def(py::init<const py::iterable&, py::object, bool, bool, py::dict, py::object, py::type,
+                      py::type, py::type, std::vector<HeaderPattern>>(),
+             py::arg("lists"), py::arg("row_of"), py::arg("has_shortcut"),
+             py::arg("has_plain_values"), py::arg("protobuf"), py::arg("keep"),
+             py::arg("row_class"), py::arg("headers_class"), py::arg("number_class"),
+             py::arg("unusual_headers"))
         .def_property_readonly("positions", &RowIterator::positions)
         .def_property_readonly("has_ended", &RowIterator::has_ended);
 }

@@ -30,6 +30,11 @@ class AvroJson:
     def of_value(self, value: bytes, /) -> bytes: ...
     def of_array(self, values: object, id_bytes: int, /) -> tuple[bytes, bytes, dict[int, str]]: ...
 
+class ProtobufReader:
+    def __init__(self, root: Any, messages: list[Any], lists_entries: bool, /) -> None: ...
+    def of_value(self, value: bytes, /) -> Any: ...
+    def of_array(self, values: object, id_bytes: int, /) -> tuple[bytes, bytes, dict[int, str]]: ...
+
 class CellForm:
     NONE: CellForm
     TEXT: CellForm
@@ -816,6 +821,9 @@ class RowIterator:
         lists: Iterable[RecordList],
         row_of: Callable[[Record], object],
         has_shortcut: bool,
+        has_plain_values: bool,
+        protobuf: dict[bytes, ProtobufReader],
+        keep: Callable[[Any, bytes | None, bytes], None],
         row_class: type,
         headers_class: type,
         number_class: type,

@@ -148,7 +148,7 @@ class RowDecoder:
         return filter(None, map(self.row, records))
 
     def rows_in(self, lists: Iterable[RecordList]) -> RowIterator:
-        """Like `rows`. The core decodes JSON and text itself, and calls `row` for the others."""
+        """Like `rows`. The core decodes JSON, text and Protobuf, and calls `row` for the others."""
         return self._rows_in(lists, self.row)
 
     def plain_rows(self, records: RecordList) -> Iterator[Row | Literal[False]]:
@@ -161,7 +161,10 @@ class RowDecoder:
         return RowIterator(
             lists,
             row_of=row_of,
-            has_shortcut=not (any(self._chosen.values()) or self.value_format),
+            has_shortcut=not any(self._chosen.values()),
+            has_plain_values=not self.value_format,
+            protobuf=self._schemas.protobuf if self._schemas else {},
+            keep=self._keep,
             row_class=Row,
             headers_class=RowHeaders,
             number_class=ExactNumber,
@@ -178,11 +181,14 @@ class RowDecoder:
         except ValueError as error:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
-        headers, data = record.headers, record.value
-        row = Row(*place, record.timestamp, key, value, RowHeaders(headers))
+        data = record.value
+        row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
         if (self.has_registry and _has_schema(record, data)) or any(self._chosen.values()):
-            row._keep(Original(record.key, data, headers or (), self))
+            self._keep(row, record.key, data)
         return row
+
+    def _keep(self, row: Row, key: bytes | None, value: bytes | None) -> None:
+        row._keep(Original(key, value, [*row.headers] or (), self))
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""
@@ -196,13 +202,10 @@ class RowDecoder:
             if deserializer := self._chosen[part]:
                 return deserializer(data)
             headers = record.headers
-            has_id_header = headers and SCHEMA_IDS[part] in dict(headers)
-            if self._schemas and (has_id_header or data < b"\2"):
-                if not has_id_header and (value := self._schemas.known_message(data)) is not None:
-                    return value
-                # Registries start at the id 1, and small binary numbers with zeros.
-                if (frame := framed(record, part)) and frame[0]:
-                    return self._by_schema(self._schemas, frame, part)
+            may_have_id = data < b"\2" or (headers and SCHEMA_IDS[part] in dict(headers))
+            # Registries start at the id 1, and small binary numbers with zeros.
+            if self._schemas and may_have_id and (frame := framed(record, part)) and frame[0]:
+                return self._by_schema(self._schemas, frame, part)
             if part == "value" and self.value_format:
                 raise ValueError(f"it is not in {self.value_format}, as the topic's schema is")
         except (RegistryUnavailableError, ImportError):

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache, reduce
+from functools import reduce
+from itertools import chain
+from operator import itemgetter
 from types import SimpleNamespace
 from typing import Any, Literal
 
 from pabal._base.notices import warn
 from pabal._client.serializing.object_contents import as_data
 from pabal.tables._core_columns import read_json
-from pabal.tables._reading.avro_texts import AvroTexts
 from pabal.tables._reading.declarations import (
     Lookalike,
     declarations_in,
@@ -27,6 +27,7 @@ from pabal.tables._reading.declarations import (
 )
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.json_columns import JsonColumns, json_object, mask_of
+from pabal.tables._reading.schema_texts import AvroTexts, Texts, protobuf_texts
 from pabal.tables._rows.arrow_types import pa, pc
 from pabal.tables._rows.changes import Headers
 from pabal.tables._rows.column_types import (
@@ -41,8 +42,9 @@ from pabal.tables._rows.column_types import (
     Field,
     Kind,
     Type,
+    structure_of,
 )
-from pabal.tables._rows.inference import MOST_DIGITS, type_of, widened_columns
+from pabal.tables._rows.inference import MOST_DIGITS, type_of, widened, widened_columns
 from pabal.tables._rows.json_values import to_json
 from pabal.tables._rows.layout import COLUMNS, IS_TEXT
 from pabal.tables._rows.protobuf_types import message_fields, message_type
@@ -66,7 +68,6 @@ _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
 # The registry's framing: a zero byte and an id that is not 0, or a byte 1 and a GUID.
 _FRAMED = r"(?s)^(\x00([^\x00]...|.[^\x00]..|..[^\x00].|...[^\x00])|\x01.{16})"
 _USUAL_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
-_has_nanoseconds = re.compile(rb'\.\d{9}Z"').search
 
 
 class PartColumns:
@@ -212,10 +213,14 @@ class PartColumns:
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
         """Turn the records into JSON objects, and read those with the types of their schemas."""
-        # The core decodes Avro, in one group for each schema. Python decodes the other rows.
-        groups = list(self._avro.read(self._with_schema_ids(batch, headers))) if self._avro else []
-        others = reduce(pc.and_not, (group.rows for group in groups), batch[self._part].is_valid())
-        texts, failures, rows_by_type = self._deserialize_rows(batch, others)
+        # The core decodes whole groups, one for each schema. The other rows go one by one.
+        groups: list[Texts] = []
+        present = batch[self._part].is_valid()
+        if self._avro:
+            data = self._with_schema_ids(batch, headers)
+            groups += self._avro.read(data)
+            groups += protobuf_texts(data, _without(present, groups), self._part, self._decoder)
+        texts, failures, rows_by_type = self._deserialize_rows(batch, _without(present, groups))
         for group in groups:
             if group.rows.false_count:
                 texts = pc.replace_with_mask(texts, group.rows, group.objects)
@@ -260,7 +265,8 @@ class PartColumns:
             return pa.nulls(len(batch), pa.large_binary()), {}, {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
-        groups: dict[tuple[Type | None, Any], list[int]] = {}  # By inferred type and descriptor.
+        rows_by_type: dict[Type, list[int]] = {}
+        messages: dict[Any, dict[int, Any]] = {}  # By their descriptors and rows.
         part, deserialize = self._part, self._decoder.deserialize
         for row, record in _records(batch, part, mask):
             try:
@@ -270,17 +276,19 @@ class PartColumns:
                 if descriptor is None and (data := as_data(data, keeps_nan=True)) is None:
                     continue
                 if part == "key" or not isinstance(data, dict):
-                    data, descriptor = {part: data}, None
-                texts[row] = text = to_json(data).encode()
-                is_declared = descriptor and _is_closed(descriptor) and not _has_nanoseconds(text)
-                inferred = None if is_declared else type_of(data)
-                groups.setdefault((inferred, descriptor), []).append(row)
+                    data = {part: data}
+                texts[row] = to_json(data).encode()
+                if descriptor:
+                    messages.setdefault(descriptor, {})[row] = data
+                else:
+                    rows_by_type.setdefault(type_of(data), []).append(row)
             except (ValueError, TypeError) as error:
                 failures[row] = str(error)
-        rows_by_type: dict[Type, list[int]] = {}
-        for (inferred, descriptor), rows in groups.items():
-            declared = message_type(descriptor, lists_entries=True) if descriptor else VARIANT
-            rows_by_type.setdefault(_completed(declared, inferred or NULL), []).extend(rows)
+        for descriptor, rows in messages.items():
+            declared = message_type(descriptor, lists_entries=True)
+            if part == "key" or declared.kind != "structure":
+                declared = structure_of({part: declared})
+            rows_by_type.setdefault(_completed(declared, rows.values()), []).extend(rows)
         return pa.array(texts, pa.large_binary()), failures, rows_by_type
 
     def _read_plain(self, data: Any, headers: Headers) -> Any:
@@ -318,6 +326,10 @@ def _parse_scalars(data: Any, candidates: Iterable[Type]) -> tuple[Type, Any] | 
     return None
 
 
+def _without(rows: Any, groups: list[Texts]) -> Any:
+    return reduce(pc.and_not, (group.rows for group in groups), rows)
+
+
 def _records(batch: Any, part: Part, mask: Any) -> Iterator[tuple[int, Any]]:
     """Yield the index of each row of ``mask``, and a record that is valid until the next one."""
     data, headers = batch[part].filter(mask), batch["headers"].filter(mask)
@@ -327,12 +339,6 @@ def _records(batch: Any, part: Part, mask: Any) -> Iterator[tuple[int, Any]]:
     for row, content, record.headers in zip(rows, data.to_pylist(), pairs, strict=True):
         setattr(record, part, content)
         yield row, record
-
-
-@lru_cache(maxsize=64)
-def _is_closed(descriptor: Any) -> bool:
-    """Return whether a Protobuf message's schema gives a type to all of its values."""
-    return VARIANT not in message_type(descriptor, lists_entries=True).nested()
 
 
 def _header_pairs(headers: list[dict[str, Any]]) -> Headers:
@@ -356,15 +362,17 @@ def _replaced(outer: Type, old: Kind, new: Type) -> Type:
     return outer.with_members(lambda inner: _replaced(inner, old, new))
 
 
-def _completed(declared: Type, inferred: Type) -> Type:
-    """Return a Protobuf message's type, with the inferred type where its schema allows any."""
+def _completed(declared: Type, values: Iterable[Any]) -> Type:
+    """Return a Protobuf message's type, with that of its values where its schema allows any."""
     if declared == VARIANT:
-        return inferred
-    if declared.kind == "timestamp" and inferred == TEXT:  # A datetime cannot hold nanoseconds.
-        return replace(declared, storage="ns")
-    members = inferred.columns
+        return reduce(widened, map(type_of, values), NULL)
+    if declared.kind == "timestamp" and str in map(type, values):
+        return replace(declared, storage="ns")  # A datetime cannot hold nanoseconds.
+    present = [value for value in values if value] if declared.fields else []
+    if declared.kind == "list":
+        return declared.with_members(lambda item: _completed(item, chain.from_iterable(present)))
     fields = (
-        Field(field.name, _completed(field.type, members.get(field.name, NULL)))
+        Field(field.name, _completed(field.type, map(itemgetter(field.name), present)))
         for field in declared.fields
     )
     return replace(declared, fields=tuple(fields))

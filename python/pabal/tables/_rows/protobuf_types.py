@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
 from functools import lru_cache
 from itertools import count
-from typing import Any
+from typing import Any, NamedTuple
 
+from pabal._core import ProtobufReader
 from pabal.tables._rows.arrow_names import type_spelled
 from pabal.tables._rows.column_types import BYTES, VARIANT, Type, list_of, structure_of
 
@@ -16,10 +16,20 @@ _TIMESTAMP = "google.protobuf.Timestamp"
 # In the order of `FieldDescriptor.cpp_type`, which starts at 1. An enum is the name of its value.
 _SCALARS = ("int32", "int64", "uint32", "uint64", "double", "float", "bool", "string", "string")
 _MOST_MESSAGES = 200  # Messages that refer to each other unfold exponentially.
-_EPOCH = datetime.fromtimestamp(0, timezone.utc)
-_SECONDS = range(-62_135_596_800, 253_402_300_800)  # The years 1 to 9999.
+_MESSAGE, _TIME, _ENTRY = 11, 19, 20  # Of ``ProtobufKind``.
 
-_Convert = Callable[[Any], Any]
+
+class _Member(NamedTuple):
+    """A ``ProtobufMember`` of ``cpp/columns/protobuf_values.h``, with its number."""
+
+    name: str
+    number: int
+    kind: int
+    is_repeated: bool = False
+    has_presence: bool = False
+    message: int = 0
+    rivals: Sequence[int] = ()
+    symbols: Mapping[int, str] = {}
 
 
 @lru_cache(maxsize=64)
@@ -48,7 +58,7 @@ def message_type(descriptor: Any, *, lists_entries: bool = False) -> Type:
             kind = type_spelled(_SCALARS[field.cpp_type - 1])
         else:
             kind = of_message(field.message_type, outer)
-            if field.message_type.GetOptions().map_entry:
+            if _kind_of(field.message_type) == _ENTRY:
                 is_typed = lists_entries and kind != VARIANT
                 return replace(list_of(kind), storage="map") if is_typed else VARIANT
         return list_of(kind) if _is_repeated(field) else kind
@@ -64,77 +74,46 @@ def message_fields(message: Any, *, lists_entries: bool = False) -> Any:
     """
     if not hasattr(message, "DESCRIPTOR"):
         return message
-    return _converter(message.DESCRIPTOR, lists_entries)(message)
+    reader = message_reader(message.DESCRIPTOR, lists_entries=lists_entries)
+    return reader.of_value(message.SerializePartialToString())
 
 
 @lru_cache(maxsize=256)
-def _converter(descriptor: Any, lists_entries: bool) -> _Convert:
-    """Return `message_fields` for one type. It looks at the descriptors only once."""
-    messages: dict[Any, _Convert] = {}  # A message may contain itself.
-    unplanned: list[tuple[Any, list[tuple[str, _Convert]]]] = []
+def message_reader(descriptor: Any, *, lists_entries: bool = False) -> ProtobufReader:
+    """Return what turns the bytes of such messages into their `message_fields`.
 
-    def of_message(message: Any) -> _Convert:
-        if message.full_name == _TIMESTAMP:
-            return _time
-        if message not in messages:
-            converted: list[tuple[str, _Convert]] = []
-            unplanned.append((message, converted))
-            messages[message] = _of_fields(message.fields, converted)
-        return messages[message]
+    Examples
+    --------
+    >>> from google.protobuf.duration_pb2 import Duration
+    >>> message_reader(Duration.DESCRIPTOR).of_value(bytes([8, 90]))
+    {'seconds': 90, 'nanos': 0}
+    """
+    messages = [descriptor]  # It grows while they are planned. A message may contain itself.
 
-    def of_field(field: Any) -> _Convert | None:
-        inner = field.message_type
-        if inner and inner.GetOptions().map_entry:
-            return _of_map(of_field(inner.fields[1]), lists_entries)
-        convert = of_message(inner) if inner else field.enum_type and _of_enum(field.enum_type)
-        if not _is_repeated(field):
-            return convert
-        # A slice is a list, and much faster than iterating.
-        return (lambda items: list(map(convert, items[:]))) if convert else lambda items: items[:]
+    def of_field(field: Any) -> _Member:
+        inner, enum, oneof = field.message_type, field.enum_type, field.containing_oneof
+        if inner and inner not in messages:
+            messages.append(inner)
+        numbers = [one.number for one in enum.values] if enum else []
+        return _Member(
+            field.name,
+            field.number,
+            _kind_of(inner) if field.type == _MESSAGE else field.type,
+            _is_repeated(field),
+            field.has_presence and _kind_of(field.containing_type) != _ENTRY,
+            messages.index(inner) if inner else 0,
+            [one.index for one in oneof.fields if one != field] if oneof else (),
+            {number: enum.values_by_number[number].name for number in numbers},
+        )
 
-    convert = of_message(descriptor)
-    for message, converted in unplanned:  # The list grows meanwhile.
-        converted.extend((one.name, way) for one in message.fields if (way := of_field(one)))
-    return convert
-
-
-def _of_fields(fields: Any, converted: list[tuple[str, _Convert]]) -> _Convert:
-    nulls = dict.fromkeys(field.name for field in fields)
-    present = [field.name for field in fields if not field.has_presence]
-    optional = [field.name for field in fields if field.has_presence]
-
-    def convert(message: Any) -> dict[str, Any]:
-        row = nulls.copy()
-        for name in present:
-            row[name] = getattr(message, name)
-        for name in optional:
-            if message.HasField(name):
-                row[name] = getattr(message, name)
-        for name, convert_field in converted:
-            if (value := row[name]) is not None:
-                row[name] = convert_field(value)
-        return row
-
-    return convert
+    plans = [list(map(of_field, message.fields)) for message in messages]
+    return ProtobufReader(_Member("", 0, _kind_of(descriptor)), plans, lists_entries)
 
 
-def _of_map(convert: _Convert | None, lists_entries: bool) -> _Convert:
-    item: _Convert = convert or (lambda value: value)
-    if lists_entries:
-        return lambda items: [{"key": key, "value": item(items[key])} for key in sorted(items)]
-    return lambda items: {key: item(items[key]) for key in sorted(items)}
-
-
-def _of_enum(enum: Any) -> _Convert:
-    names = {one.number: enum.values_by_number[one.number].name for one in enum.values}
-    return lambda number: names.get(number) or str(number)
-
-
-def _time(stamp: Any) -> object:
-    seconds, nanos = stamp.seconds, stamp.nanos
-    if nanos % 1000 == 0 and 0 <= nanos < 10**9 and seconds in _SECONDS:
-        return _EPOCH + timedelta(0, seconds, nanos // 1000)
-    return stamp.ToJsonString()  # It refuses a time that is not valid.
+def _kind_of(message: Any) -> int:
+    if message.full_name == _TIMESTAMP:
+        return _TIME
+    return _ENTRY if message.GetOptions().map_entry else _MESSAGE
 
 
 def _is_repeated(field: Any) -> bool:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
 from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.protobuf_types import message_fields
+from pabal.tables._rows.protobuf_types import message_fields, message_reader
 
 if TYPE_CHECKING:  # It is slow to import, and `framed` does not need it.
+    from pabal._core import ProtobufReader
     from pabal.registry._client import RegistryClient
 
 Part = Literal["key", "value"]
@@ -97,7 +99,8 @@ class Decoder:
         self._unknown: dict[int | uuid.UUID, str] = {}
         self._outage = ""
         self._readers: dict[str, Callable[[bytes], Any]] = {}
-        self._parsers: dict[bytes, Callable[[bytes], object]] = {}  # By id and message indexes.
+        # For the types that `deserialize` has met, by the id and the indexes before their data.
+        self.protobuf: dict[bytes, ProtobufReader] = {}
 
     def decode(self, record: Encoded, part: Part) -> Decoded | None:
         """Return None for a part without a schema's id, or raise a `ValueError` with the reason."""
@@ -131,15 +134,10 @@ class Decoder:
         if kind not in self._readers:
             self._readers[kind] = self._reader(kind)
         value = self._readers[kind](data)
-        if kind == "PROTOBUF" and prefix_bytes == 5 and _is_usual(prefix := _prefix_of(data)):
-            self._parsers[prefix] = type(value).FromString
+        if kind == "PROTOBUF":
+            indexes, reader = _indexes_and_reader(value.DESCRIPTOR)
+            self.protobuf[data[:prefix_bytes] + indexes] = reader
         return value
-
-    def known_message(self, data: bytes) -> object:
-        """Parse Protobuf of a type that `deserialize` has met; return None for other data."""
-        if len(data) > 5 and (parse := self._parsers.get(prefix := _prefix_of(data))):
-            return parse(data[len(prefix) :])
-        return None
 
     def type_of(self, schema_id: int | uuid.UUID) -> str:
         """Return AVRO, PROTOBUF or JSON."""
@@ -159,14 +157,11 @@ class Decoder:
         return ProtobufDeserializer(registry=self.registry)
 
 
-def _prefix_of(data: bytes) -> bytes:
-    """Return the id, the number of message indexes in zigzag encoding, and a byte for each."""
-    return data[: 6 + data[5] // 2]
+@lru_cache(maxsize=256)
+def _indexes_and_reader(descriptor: Any) -> tuple[bytes, ProtobufReader]:
+    from pabal.registry._schemas.serializers import indexes_of
 
-
-def _is_usual(prefix: bytes) -> bool:
-    """Return whether the number is not negative, and it and each index fit into one byte."""
-    return prefix[5] % 2 == 0 and prefix[5:].isascii()
+    return indexes_of(descriptor), message_reader(descriptor)
 
 
 def _fields_of(message: Any) -> object:

@@ -1,18 +1,23 @@
-"""Turns the Avro in a batch of keys or values into JSON objects, without a Python object each."""
+"""Turns a batch of Avro or Protobuf into JSON objects, without a Python object for each."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
 from contextlib import suppress
 from copy import copy
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+from pabal._core import AvroJson, ProtobufReader
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.registry._schemas.avro_bytes import is_bytes
+from pabal.registry._schemas.serializers import indexes_of
+from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._rows.arrow_types import pa, pc
 from pabal.tables._rows.avro_defaults import AvroDefaults
 from pabal.tables._rows.avro_plan import AvroPlan, Defaults
-from pabal.tables._rows.column_types import Type, structure_of
+from pabal.tables._rows.column_types import VARIANT, Type, structure_of
+from pabal.tables._rows.protobuf_types import message_reader, message_type
 from pabal.tables._rows.registry_formats import Part, frame_in
 
 
@@ -53,22 +58,8 @@ class AvroTexts:
         self._learn(present)
         for prefix in filter(self._plans.__contains__, present):
             rows = pc.equal(prefixes, pa.scalar(prefix, data.type)).fill_null(False)
-            yield self._texts(data.filter(rows) if rows.false_count else data, rows, prefix)
-
-    def _texts(self, values: Any, rows: Any, prefix: bytes) -> Texts:
-        plan = self._plans[prefix]
-        offsets, content, reasons = plan.json.of_array(values, len(prefix))
-        buffers = [None, pa.py_buffer(offsets), pa.py_buffer(content)]
-        texts, kind = pa.Array.from_buffers(values.type, len(values), buffers), plan.type
-        if (is_null := pc.starts_with(texts, "null")).true_count:
-            texts = pc.if_else(is_null, None, texts)
-        if self._part == "key" or kind.kind != "structure":
-            start, end, joint = pa.array([f'{{"{self._part}":', "}", ""], texts.type)
-            texts = pc.binary_join_element_wise(start, texts, end, joint)
-            kind = structure_of({self._part: kind})
-        indexes = pc.indices_nonzero(rows).to_pylist() if reasons else []
-        hint = f"; {self._part}_deserializer= chooses another format"
-        return Texts(rows, texts, kind, {indexes[at]: why + hint for at, why in reasons.items()})
+            plan = self._plans[prefix]
+            yield _texts(data, rows, len(prefix), plan.json, plan.type, self._part)
 
     def _learn(self, prefixes: list[bytes]) -> None:
         for prefix in prefixes:
@@ -84,3 +75,45 @@ class AvroTexts:
         self.defaults = self._versions.of_frame(map(self._schemas.get, sorted(self._schemas)))
         for prefix, parsed in self._schemas.items():
             self._plans[prefix] = AvroPlan(parsed, for_frames=True, added=self.defaults)
+
+
+def protobuf_texts(data: Any, rows: Any, part: Part, decoder: RowDecoder) -> Iterator[Texts]:
+    """Yield the objects of each type of message among ``rows``, up to the first other record.
+
+    It leaves out those that are invalid, and those whose values decide the type of a column.
+    """
+    while (first := pc.index(rows, True).as_py()) >= 0:
+        content = data[first].as_py()
+        try:
+            message = decoder.deserialize(SimpleNamespace(**{part: content}, headers=()), part)
+        except ValueError:
+            return
+        if not (frame := frame_in(content)) or not hasattr(message, "DESCRIPTOR"):
+            return
+        prefix = content[: frame[2]] + indexes_of(descriptor := message.DESCRIPTOR)
+        kind = message_type(descriptor, lists_entries=True)
+        if not content.startswith(prefix) or VARIANT in kind.nested():
+            return
+        alike = pc.and_kleene(rows, pc.starts_with(data, prefix))
+        texts = _texts(data, alike, len(prefix), message_reader(descriptor), kind, part)
+        read = pc.replace_with_mask(alike, alike, texts.objects.is_valid())
+        yield Texts(read, texts.objects.drop_null(), texts.type, {})
+        rows = pc.and_not(rows, alike)
+
+
+def _texts(
+    data: Any, rows: Any, id_bytes: int, reader: AvroJson | ProtobufReader, kind: Type, part: Part
+) -> Texts:
+    values = data.filter(rows) if rows.false_count else data
+    offsets, content, reasons = reader.of_array(values, id_bytes)
+    buffers = [None, pa.py_buffer(offsets), pa.py_buffer(content)]
+    texts = pa.Array.from_buffers(values.type, len(values), buffers)
+    if (is_null := pc.starts_with(texts, "null")).true_count:
+        texts = pc.if_else(is_null, None, texts)
+    if part == "key" or kind.kind != "structure":
+        start, end, joint = pa.array([f'{{"{part}":', "}", ""], texts.type)
+        texts = pc.binary_join_element_wise(start, texts, end, joint)
+        kind = structure_of({part: kind})
+    indexes = pc.indices_nonzero(rows).to_pylist() if reasons else []
+    hint = f"; {part}_deserializer= chooses another format"
+    return Texts(rows, texts, kind, {indexes[at]: why + hint for at, why in reasons.items()})
