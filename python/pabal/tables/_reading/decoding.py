@@ -192,6 +192,9 @@ class RowDecoder:
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""
+        schemas = None if self._chosen[part] else self._schemas
+        if schemas and schemas.protobuf and (fields := schemas.known_fields(record, part)):
+            return fields
         return message_fields(self.deserialize(record, part))
 
     def deserialize(self, record: Encoded, part: Part) -> object:

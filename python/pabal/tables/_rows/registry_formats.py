@@ -139,6 +139,18 @@ class Decoder:
             self.protobuf[data[:prefix_bytes] + indexes] = reader
         return value
 
+    def known_fields(self, record: Encoded, part: Part) -> object:
+        """Return the fields of a valid message of a type in `protobuf`; None for other data."""
+        data, headers = getattr(record, part), record.headers
+        if data is None or len(data) < 6 or (headers and SCHEMA_IDS[part] in dict(headers)):
+            return None
+        # After the id comes the number of indexes in zigzag encoding. Most take one byte.
+        reader = self.protobuf.get(data[: (size_bytes := 6 + data[5] // 2)])
+        try:
+            return reader and reader.of_value(data[size_bytes:])
+        except ValueError:
+            return None
+
     def type_of(self, schema_id: int | uuid.UUID) -> str:
         """Return AVRO, PROTOBUF or JSON."""
         if schema_id not in self._types:

@@ -161,8 +161,11 @@ def test_rows_and_frames_of_a_topic(cluster, topic, seed):
     kind = random_class(random := Random(seed), is_recursive=False)
     messages = [kind(**random_fields(random, kind.DESCRIPTOR)) for _ in range(20)]
     url = cluster.registry().url
-    topic.write(messages, value_serializer=ProtobufSerializer(kind, registry=url))
+    serializer = ProtobufSerializer(kind, registry=url)
+    keys = [*messages[:10], *[None] * 10]
+    topic.write(messages, keys=keys, key_serializer=serializer, value_serializer=serializer)
     rows = topic.read()
+    assert repr([row.key for row in rows[:10]]) == repr(list(map(expected, keys[:10])))
     assert repr(rows.values) == repr(list(map(expected, messages)))
     assert repr(pickle.loads(pickle.dumps(rows[-1]))) == repr(rows[-1])
     singly = topic.to_arrow(value_deserializer=ProtobufDeserializer(registry=url))
