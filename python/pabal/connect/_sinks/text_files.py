@@ -201,7 +201,7 @@ class CsvSink(_TextSink[Row]):
         for name, kind in change.types.items():
             if kind == "variant" and isinstance(row.get(name), str):
                 row = row | {name: to_json(row[name])}  # "1" must differ from 1.
-        if record.value is None or b"\\u" in record.value:
+        if change.row is None or b"\\u" in (record.value or b""):
             to_json(row).encode()  # Refuses half a surrogate pair.
         self._add_columns(record.topic, row)
         return row

@@ -185,3 +185,11 @@ def test_csv_keeps_the_digits_of_numbers_and_quotes_its_delimiter(target: FileTa
     rows = ['{"a":9.50,"b":NaN}', '{"a":null,"b":1e5}', '{"a":true,"b":12345678901234567890}']
     target.task(delimiter=".").write(*rows)
     assert target.files()[f"{FIRST}.csv"] == b'a.b\n"9.50".NaN\n.1e5\ntrue.12345678901234567890\n'
+
+
+@pytest.mark.parametrize("kind", ["csv"])
+def test_csv_rejects_only_the_delete_whose_key_it_cannot_write(target: FileTarget) -> None:
+    task = target.task()
+    task.write({"id": "a"}, record("null", '{"id":"\\ud800"}'), {"id": "b"})
+    assert target.read() == [{"id": "a"}, {"id": "b"}]
+    assert len(task.rejected) == 1
