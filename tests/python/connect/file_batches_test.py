@@ -113,3 +113,12 @@ def test_a_row_of_many_short_lines_has_a_limit_too(tmp_path):
     reader = Reader(CsvSource(path, "orders", settle_seconds=0, max_line_bytes=100))
     assert [record.value["id"] for record in reader.read()] == [1, 2]
     assert "max_line_bytes" in reader.status["problems"][path.name]
+
+
+def test_a_row_with_very_many_nulls_is_recognized_in_a_file_that_is_saved_again(tmp_path):
+    row = '{"id":1,"a":[' + "null," * 150_000 + "0]}"
+    (path := tmp_path / "orders").write_text(row + "\n")
+    reader = Reader(JsonLinesSource(path, "orders", settle_seconds=0))
+    assert len(reader.read()) == 1
+    path.write_bytes(row.encode() + b'\r\n{"id":2}\r\n')
+    assert [record.value for record in reader.read()] == [{"id": 2}]

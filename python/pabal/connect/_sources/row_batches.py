@@ -7,7 +7,6 @@ an irregular row, `FileRows.rows` finds out what to skip and what to reject.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import accumulate
@@ -22,19 +21,20 @@ from pabal.tables._rows.json_values import from_json, to_json, to_text
 
 _BATCH_ROWS = 2000
 _BATCH_BYTES = 1 << 19
-_EMPTY_END = re.compile(rb",null(?:,null)*]\n")
+# A spreadsheet may save empty columns after the last one. No other cell ends with these characters.
+_EMPTY_END = b",null]"
 
 
 def text_of(rows: Iterable[object]) -> bytes:
     """Return lines that are equal for the same rows, however these were saved."""
     return _joined(
-        row.data.strip() if isinstance(row, BadRow) else to_json(row).encode() for row in rows
+        row.data.strip() if isinstance(row, BadRow) else to_json(row).encode().rstrip(_EMPTY_END)
+        for row in rows
     )
 
 
 def _joined(rows: Iterable[bytes]) -> bytes:
-    # A spreadsheet may save empty columns after the last one.
-    return _EMPTY_END.sub(b"]\n", b"\n".join([*rows, b""]))
+    return b"\n".join([*rows, b""])
 
 
 class Batch:
@@ -93,7 +93,7 @@ class _JsonBlock(_Block):
         return map(from_json, self._rows)
 
     def text(self) -> bytes:
-        return b"\n".join([*self._rows, b""])
+        return _joined(self._rows)
 
     def observe(self) -> None:
         self.table.observe(from_json(b"[%b]" % b",".join(self._rows)))
@@ -127,7 +127,7 @@ class _CsvBlock(_Block):
     def text(self) -> bytes:
         columns = range(len(self.table.columns))
         fields = [(at, "," if at else "[", _core.CellForm.TEXT, to_text) for at in columns]
-        return _joined(self._cells.json(list(fields), "]"))
+        return _joined([row.rstrip(_EMPTY_END) for row in self._cells.json(list(fields), "")])
 
     def observe(self) -> None:
         observe_block(self.table, self._reader, self._block)
