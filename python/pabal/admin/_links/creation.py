@@ -24,6 +24,7 @@ __all__ = [
     "alternatives",
     "change_link",
     "either",
+    "is_wanted",
     "link_name",
     "new_link",
     "pattern_of",
@@ -103,6 +104,14 @@ def alternatives(pattern: str) -> list[str]:
     """
     may_nest = re.search(r"\(|\\[|Q\]]|\[:|\[\^?\]?[^\]]*\|", pattern)
     return [pattern] if may_nest else pattern.split("|")
+
+
+def is_wanted(settings: Changes, topic: str) -> bool:
+    """Whether the patterns of a link choose a topic."""
+    is_named, is_excluded = (
+        _core.matches_topic_pattern(settings.get(key) or "", topic) for key in ("topics", "exclude")
+    )
+    return is_named and not is_excluded
 
 
 def either(one: str | None, other: str | None) -> str:

@@ -12,6 +12,7 @@ from pabal._client import requests
 from pabal._protocol.descriptions import TopicPartition
 from pabal.admin._links import memos
 from pabal.admin._links.broker_status import Survey, await_state, name_of, survey
+from pabal.admin._links.creation import is_wanted
 from pabal.admin._links.lag import why_stopped
 from pabal.admin._links.readers import programs_beyond
 from pabal.admin._links.reports import LostRecords
@@ -173,15 +174,20 @@ def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:
 def finish_renewal(session: Session, link: str) -> None:
     """Give the topics that are being copied anew their own settings and their groups' offsets."""
     settings = session.link(link)
-    if (
-        not (saved := memos.recall_value(settings, memos.RENEWAL))
-        or settings.get("paused") == "true"
-    ):
+    saved = memos.recall_value(settings, memos.RENEWAL)
+    if not saved or settings.get("paused") == "true":
         return
+    here = survey(session).topics
+    saved = {topic: saved[topic] for topic in saved if topic in here or is_wanted(settings, topic)}
     if deleted := [topic for topic in saved if f"deleted.{topic}" in settings]:
+        if taken := sorted(session.admin.topic_ids().keys() & deleted):
+            raise LinkError(
+                f"topic {taken[0]} was created here while link {link} was copying it anew: "
+                "delete it, or exclude it from the link"
+            )
         copy_again(session, link, deleted)
     # A kill before the deletion has left the old topic, in any state.
-    others = {name for name, one in survey(session).topics.items() if one.state != "copying"}
+    others = {name for name, one in here.items() if one.state != "copying"}
     await_state(session, saved.keys() - others, "copying", is_idle=False)
     in_use = {one.id for one in requests.groups.list_all(session.admin) if one.state != "Empty"}
     offsets: dict[tuple[str, str], dict[TopicPartition, int]] = {}
