@@ -31,6 +31,7 @@ __all__ = [
     "describe_each",
     "eligible_leaders",
     "leaderless_replicas",
+    "refused",
     "setting",
 ]
 
@@ -82,6 +83,12 @@ def describe_each(client: Client, names: Iterable[str] | None) -> Results[str, T
         if name not in results.found:
             results.errors.setdefault(name, _of_topic(name, errors.UnknownTopicOrPartitionError()))
     return results
+
+
+def refused(client: Client, names: Iterable[str]) -> list[str]:
+    """Return the names that the client may not describe, whether or not such topics exist."""
+    failed = describe_each(client, names).errors
+    return [one for one in failed if isinstance(failed[one], errors.TopicAuthorizationFailedError)]
 
 
 def describe(client: Client, name: str) -> TopicDescription:

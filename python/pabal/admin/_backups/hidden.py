@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from pabal import errors
 from pabal._client import requests
-from pabal._client.requests import Client
 from pabal.admin._backups.manifest import Manifest
 from pabal.admin._backups.reports import names_of
 from pabal.admin._backups.source import Source
@@ -28,7 +27,9 @@ def unseen(source: Source, previous: Manifest | None) -> Iterator[str]:
         topics = {_ANY_NAME, *(previous.topics if previous else ())}
         groups = [_ANY_NAME, *(previous.groups if previous else ())]
     others = [one for one in topics - {*source.selected} if selection.has_topic(one)]
-    if hidden := _refused(client, (one for one in others if not one.startswith("__"))):
+    if hidden := requests.topics.refused(
+        client, (one for one in others if not one.startswith("__"))
+    ):
         yield _problem("topics", hidden)
     if groups and selection.has_all_groups:
         failed = requests.group_offsets.committed_of_each(client, groups).errors
@@ -40,8 +41,3 @@ def unseen(source: Source, previous: Manifest | None) -> Iterator[str]:
 def _problem(kind: str, hidden: list[str]) -> str:
     names = f"all {kind}" if _ANY_NAME in hidden else names_of(hidden)
     return f"this user may not see {names}: grant it the rights to them, or name the {kind} to save"
-
-
-def _refused(client: Client, topics: Iterable[str]) -> list[str]:
-    failed = requests.topics.describe_each(client, topics).errors
-    return [one for one in failed if isinstance(failed[one], errors.TopicAuthorizationFailedError)]

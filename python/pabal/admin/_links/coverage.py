@@ -8,12 +8,13 @@ from functools import cached_property
 
 from pabal import _core
 from pabal._base.plurals import counted
+from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._protocol.descriptions import TopicPartition
 from pabal.admin._links import memos
 from pabal.admin._links.access import AccessComparison
 from pabal.admin._links.broker_status import COPY_STATES, MOVED_STATES, Finding, Survey, name_of
-from pabal.admin._links.creation import alternatives
+from pabal.admin._links.creation import alternatives, is_wanted
 from pabal.admin._links.inventory import ANY_TEXT, Access, Inventory, read_access
 from pabal.admin._links.session import Changes, listed, named
 from pabal.admin._links.switch import Note, Problem, Remark
@@ -30,7 +31,10 @@ def has_moved_here(finding: Finding) -> bool:
 
 @dataclass
 class Coverage:
-    """A link, and what its source has. ``chosen`` limits it to some of its topics."""
+    """A link, and what its source has. ``chosen`` limits it to some of its topics.
+
+    ``source`` is the operator's client there, who may see more than the link's user.
+    """
 
     client: Client
     link: str
@@ -38,6 +42,7 @@ class Coverage:
     found: Survey
     inventory: Inventory
     chosen: Collection[str] | None = None
+    source: Client | None = None
 
     @cached_property
     def _copies(self) -> list[str]:
@@ -90,14 +95,12 @@ class Coverage:
         for name in self.inventory.topics:
             if f"deleted.{name}" in self.settings and self._is_wanted(name):
                 yield Problem(f"topic {name}: the copy was deleted here; resume it, or exclude it")
-        if memos.recall_value(self.settings, memos.RENEWAL):
-            yield Problem("a full copy has not restored its offsets and settings; resume the link")
-        if hidden := sorted(filter(self._is_wanted, self.inventory.hidden)):
-            names = listed([repr(one.replace(ANY_TEXT, ".*")) for one in hidden], ", ")
+        for name in memos.recall_value(self.settings, memos.RENEWAL) or ():
             yield Problem(
-                f"the link skips what its user may not describe of {names}; grant that user Read "
-                "and DescribeConfigs there, or alter the link's topics or exclude"
+                f"topic {name}: its new copy has not got its offsets and settings back; resume the "
+                "link, after excluding the topic if the source has deleted it"
             )
+        yield from self._of_hidden()
         if self.inventory.as_of is None:
             return
         pattern = self.settings.get("topics") or ""
@@ -126,27 +129,40 @@ class Coverage:
             yield Note("the link covers only the topics and groups that its user may see")
 
     def _is_wanted(self, topic: str) -> bool:
-        is_named, is_excluded = (
-            _core.matches_topic_pattern(self.settings.get(key) or "", topic)
-            for key in ("topics", "exclude")
-        )
-        return is_named and not is_excluded
+        return is_wanted(self.settings, topic)
 
     def unwanted_topics(self) -> list[str]:
         """The source's topics that the patterns leave out, and that no other link brings here."""
         others = {*self.inventory.topics} - self.found.topics.keys()
         return sorted(one for one in others if not self._is_wanted(one))
 
-    def of_hidden_topics(self, source: Client) -> Iterator[Remark]:
-        """The topics that a client of the source can see, but the link's user cannot."""
-        if self.chosen is not None or not self.inventory.is_fresh:
-            return
-        others = source.topic_ids().keys() - {*self.inventory.topics, *self.found.topics}
-        if hidden := [one for one in others if self._is_wanted(one)]:
-            yield Problem(
-                f"the link does not see {named('topic', hidden)} of the source; unless it is brand "
-                "new, grant the link's user Read and DescribeConfigs"
-            )
+    def _of_hidden(self) -> Iterator[Remark]:
+        """What the link's user may not describe. An operator who may knows which topics exist."""
+        doubtful = sorted(filter(self._is_wanted, self.inventory.hidden))
+        if self.source and self.inventory.is_fresh:
+            doubtful = requests.topics.refused(self.source, doubtful)
+            others = self.source.topic_ids().keys() - {*self.inventory.topics, *self.found.topics}
+            if hidden := [one for one in others if self._is_wanted(one)]:
+                yield Problem(
+                    f"the link does not see {named('topic', hidden)} of the source; unless it is "
+                    "brand new, grant the link's user Read and DescribeConfigs"
+                )
+        # Each name is the example of a pattern, or comes from a rule that denies it.
+        parts = (self.settings.get("topics") or "").split("|")
+        given = {part.replace(".*", ANY_TEXT).replace("\\", ""): part for part in parts}
+        denied = [one.replace(ANY_TEXT, ".*") for one in doubtful if one not in given]
+        for names, way_out in (
+            (
+                [given[one] for one in doubtful if one in given],
+                "name the wanted ones with --topics",
+            ),
+            (denied, "leave them out with --exclude"),
+        ):
+            if patterns := listed([f"'{one}'" for one in names], ", "):
+                yield Problem(
+                    f"the link may miss topics, since its user may not describe all that "
+                    f"{patterns} can match; grant it Read and DescribeConfigs on them, or {way_out}"
+                )
 
     def _of_uncreated(self) -> Iterator[Remark]:
         """A link that is paused, or has failed over, creates no further copies."""

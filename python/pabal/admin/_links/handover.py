@@ -52,13 +52,12 @@ def left_behind(switch: Switch) -> tuple[str, ...]:
 
 def _coverage(switch: Switch, inventory: Inventory) -> Coverage:
     here, link, chosen = switch.here, switch.link, None if switch.is_all else switch.topics
-    return Coverage(here.admin, link, here.link(link), switch.found, inventory, chosen)
+    source = switch.source.admin if switch.source else None
+    return Coverage(here.admin, link, here.link(link), switch.found, inventory, chosen, source)
 
 
 def _of_topics_and_groups(switch: Switch, coverage: Coverage) -> Iterator[Remark]:
     yield from coverage.of_topics()
-    if switch.source:
-        yield from coverage.of_hidden_topics(switch.source.admin)
     if switch.is_all and (others := coverage.unwanted_topics()):
         yield Note(f"the link leaves out {named('topic', others)} of the source")
     for one in switch.found.findings.get(switch.link, ()):

@@ -181,12 +181,11 @@ class _Comparison:
         if not inventory.is_fresh:
             yield Problem("the brokers do not reach the source")
         # The operator may have more rights at the source than the link's user.
-        inventory = replace(inventory, access=read_access(self._source.admin))
-        coverage = Coverage(
-            self._here.admin, self._link, self._settings, self._found, inventory, self._chosen
-        )
-        yield from coverage.remarks()
-        yield from coverage.of_hidden_topics(self._source.admin)
+        here, source = self._here.admin, self._source.admin
+        inventory = replace(inventory, access=read_access(source))
+        yield from Coverage(
+            here, self._link, self._settings, self._found, inventory, self._chosen, source
+        ).remarks()
 
     def _of_bounds(
         self,

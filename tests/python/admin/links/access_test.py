@@ -1,5 +1,7 @@
 """ACLs move with the topics; users are named."""
 
+import re
+
 import pytest
 
 import pabal
@@ -159,20 +161,30 @@ def test_a_link_names_what_its_user_may_not_describe(seoul, tokyo):
 
     def skipped(**patterns):
         link.alter(**patterns)
-        problems = str(link.status(patience=30).left_behind)
-        return problems.partition("may not describe of ")[2].partition(";")[0].replace("\\", "")
+        problems = "\n".join(link.status(patience=30).left_behind)
+        return re.findall(r"may not describe all that (.*) can match;.* (--\w+)", problems)
 
-    assert skipped(topics=".*") == "'.*'"
+    assert skipped(topics=".*") == [("'.*'", "--topics")]
     with pytest.raises(LinkError, match="may not describe"):
         link.promote(writers_stopped=True)
-    assert skipped(topics=["orders", "payments", r"eu\..*", "us-.*"]) == "'payments', 'us-.*'"
-    assert skipped(topics=["orders", r"eu\..*"]) == ""
+    patterns = ["orders", "payments", r"eu\..*", r"us\..*"]
+    assert skipped(topics=patterns) == [(r"'payments', 'us\..*'", "--topics")]
+    assert not skipped(topics=["orders", r"eu\..*"])
 
     seoul.allow("mirror", "describe", cluster=True)
     seoul.deny("mirror", "describe", topic="eu.salaries")
     seoul.deny("shop", "describe", topic="eu.prices")
-    assert skipped(topics=["orders", r"eu\..*"]) == "'eu.salaries'"
-    assert skipped(exclude="eu.salaries") == ""
+    assert skipped(topics=["orders", r"eu\..*"]) == [("'eu.salaries'", "--exclude")]
+    assert not skipped(exclude="eu.salaries")
+
+
+def test_an_operator_who_sees_that_nothing_is_hidden_may_promote(seoul, tokyo):
+    login, operator = seoul.client_settings("mirror"), seoul.client_settings()
+    for cluster in seoul, tokyo:
+        cluster.allow("mirror", "read", "describe_configs", topic="orders")
+    link = tokyo.link(login.pop("bootstrap_servers"), source_config=login)
+    assert not link.verify(source_config=operator).differences
+    assert not link.promote(source_config=operator).problems
 
 
 def test_a_copy_without_an_authorizer(seoul):

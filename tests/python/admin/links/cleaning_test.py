@@ -170,7 +170,7 @@ def test_a_killed_full_copy_gets_its_offsets_and_settings_back(
             link.reverse(discard=True)
     with seoul.admin() as admin:
         back = admin.links()["source-back"]
-        assert "has not restored its offsets" in str(back.status().left_behind)
+        assert "has not got its offsets" in str(back.status().left_behind)
         if sequel == "reverse":
             link.reverse(discard=True)
         else:
