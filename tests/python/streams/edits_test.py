@@ -6,13 +6,14 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from types import ModuleType
 from uuid import uuid4
 
 import pytest
 
 import pabal
 from pabal.streams import IncompatibleProgramError, StreamsError, col, tumbling
-from pabal.streams._functions.code_text import code_text
+from pabal.streams._functions.code_text import code_text, project_text
 from pabal.streams._live import edits, recomputing
 from python.streams.live import BROKERS, PATIENCE
 
@@ -107,6 +108,40 @@ def test_an_edited_function_is_noticed(report):
 
         report.version(edit).run(until="end")
         assert report.sums() == sums
+
+
+RULES = """
+LEAST = {}
+def is_large(cents): return cents > LEAST
+class Rule:
+    def __call__(self, cents): return self.check(cents)
+    def check(self, cents): return is_large(cents)
+"""
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda rules: lambda sale: sale.cents > rules.LEAST,
+        lambda rules: lambda sale: rules.is_large(sale.cents),
+        lambda rules: lambda sale: rules.Rule()(sale.cents),
+        lambda rules: (lambda is_large: lambda sale: is_large(sale.cents))(rules.is_large),
+        lambda rules: (lambda rule: lambda sale: rule.check(sale.cents))(rules.Rule()),
+    ],
+)
+def test_an_edit_of_another_module_is_noticed(report, use):
+    for least, sums in [(0, {"a": 510, "b": 7}), (100, {"a": 500})]:
+        rules = ModuleType("rules")
+        exec(compile(RULES.format(least), "rules.py", "exec"), vars(rules))
+        program = report.version(lambda sales, rules=rules: sales.filter(use(rules)))
+        program.run(until="end")
+        assert report.sums() == sums
+        assert {one.kind for one in program.changes()} == {"kept"}
+
+
+def test_an_upgrade_of_a_library_is_no_edit():
+    libraries = (json.loads, pytest.approx, pabal.serializers.json_serializer)
+    assert {project_text(function) for function in libraries} == {""}
 
 
 def test_the_text_of_a_function_has_no_places_or_addresses():

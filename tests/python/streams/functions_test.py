@@ -260,6 +260,43 @@ def test_results_keep_their_keys_if_their_number_differs() -> None:
     assert [(x.key, x.value["item"]) for x in run.read_records("out")] == [(x, x) for x in "acccd"]
 
 
+def sorted_polars(batch: polars.DataFrame) -> polars.DataFrame:
+    return batch.sort("amount").with_columns(polars.col("amount") * 2)
+
+
+def sorted_pandas(batch: pandas.DataFrame) -> pandas.DataFrame:
+    return with_pandas(batch.sort_values("amount", ignore_index=True))
+
+
+def sorted_table(batch: pyarrow.Table) -> pyarrow.Table:
+    return with_table(batch.sort_by("amount"))
+
+
+def grouped(batch: polars.DataFrame) -> polars.DataFrame:
+    return batch.group_by("item").agg(polars.col("amount").sum() * 2)
+
+
+@pytest.mark.parametrize("function", [sorted_polars, sorted_pandas, sorted_table, grouped])
+def test_results_keep_their_keys_if_their_order_differs(function: Callable[[Any], Any]) -> None:
+    sent = [Order(f"item{n}", n * 7 % 11) for n in range(20)]
+    run = Run(lambda rows: rows.map_batches(function))
+    run.send_many("in", sent, key="item")
+    assert [(x.key, x.value) for x in run.read_records("out")] == [
+        (one.item, {"item": one.item, "amount": 2 * one.amount}) for one in sent
+    ]
+
+
+def test_a_function_that_only_changes_values_gets_one_batch() -> None:
+    sizes = []
+
+    def capped(batch: polars.DataFrame) -> polars.DataFrame:
+        sizes.append(len(batch))
+        return batch.with_columns(polars.col("amount").clip(0, 1))
+
+    assert amounts(Run(lambda rows: rows.map_batches(capped)).results(*orders(1, 2, 1))) == [1] * 3
+    assert sizes == [3]
+
+
 def test_other_columns_of_a_batch_need_returns() -> None:
     def price(batch: polars.DataFrame) -> polars.DataFrame:
         return batch.select("item", total=polars.col("amount") / 2)

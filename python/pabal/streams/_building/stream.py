@@ -255,10 +255,10 @@ class Stream(Flow[T]):
         Its annotation says whether it gets a frame of polars or pandas or a table of pyarrow. How
         the rows are cut into batches depends on timing, so the results must not.
 
-        The function must keep the order of the rows, because the n-th result gets the key, time and
-        headers of the n-th input. Only pandas may sort the rows, if it keeps their index. If the
-        function raises or changes the number of rows, it is called again with each half of the
-        batch, which is slow. To drop rows, compute a column and `filter` by it.
+        Each result gets the key, time and headers of its row. So if the function raises, or changes
+        the number or order of the rows, it is called again with each half of the batch, which is
+        slow. To drop rows, compute a column and `filter` by it. A function that sorts has to keep
+        the index of pandas, or a column that tells the rows apart, such as an id.
 
         JSON columns arrive as text. In pandas, integers beside a null are floats with NaN. If that
         would round one of them, the column has the dtype ``Int64``, or Python's lists and dicts.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -56,6 +57,28 @@ def _in_order(table: Any, count: int) -> object:
     return table
 
 
+def _has_moved_rows(given: _core.Frame, returned: _core.Frame) -> bool:
+    """Return whether a column of the results has the values of its namesake in other rows."""
+    before, after = (
+        dict(zip(frame.column_names, frame.__getstate__()[2], strict=True))
+        for frame in (given, returned)
+    )
+    return any(
+        _are_moved(given.column(name), returned.column(name))
+        for name in before.keys() & after.keys()
+        if before[name] != after[name]
+    )
+
+
+def _are_moved(before: list[Any], after: list[Any]) -> bool:
+    if not {*map(type, before + after)} <= {int, str, bool}:  # Lists have no hash, and NaN != NaN.
+        before, after = [*map(repr, before)], [*map(repr, after)]
+    distinct = {*before}
+    if before == after or not distinct.issuperset(after):
+        return False
+    return len(distinct) == len(before) or Counter(before) == Counter(after)
+
+
 class _OtherColumnsError(Exception):
     """The function does not fit the program, so smaller batches would not help."""
 
@@ -65,8 +88,8 @@ class BatchRunner:
     """The runner of ``map_batches``.
 
     Each result needs a source row, for its key, time and headers. A batch is therefore halved until
-    the function returns as many rows as it got, or none, or until a single row is left. The same
-    finds the row for which the function raises.
+    the function returns as many rows as it got and in their order, or none, or until a single row
+    is left. The same finds the row for which the function raises.
     """
 
     label: str
@@ -92,13 +115,14 @@ class BatchRunner:
         count = len(frame)
         try:
             values = self._values(_in_order(self.function(self.make_table(frame)), count))
+            is_in_order = len(values) == count and not _has_moved_rows(frame, values)
         except _OtherColumnsError as error:
             reason = failure(0, TypeError(*error.args))
             return Outcome(None, [], [reason._replace(row=row) for row in range(count)])
         except Exception as error:  # noqa: BLE001 - it costs one row only
             reason = failure(0, error)
             return Outcome(None, [], [reason]) if count == 1 else None
-        if len(values) == count:
+        if is_in_order:
             return Outcome(values, range(count), [])
         return Outcome(values, [0] * len(values), []) if count == 1 or not len(values) else None
 

@@ -61,6 +61,7 @@ class Call:
     open: Callable[[], Runner]
     code: str = ""  # See `code_text`.
     processes: int = 0  # The number of worker processes that run the function.
+    logic: str = ""  # See `project_text`.
 
 
 def failure(row: int, error: BaseException, field: str = "") -> Failure:

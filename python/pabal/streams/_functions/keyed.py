@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, MutableSequence, MutableSet, Seq
 from dataclasses import dataclass
 from typing import Any
 
-from pabal.streams._functions.code_text import code_text
+from pabal.streams._functions.code_text import code_text, project_text
 from pabal.streams._functions.context import RECORD_COLUMNS, Context
 from pabal.streams._functions.keyed_runner import KeyedRunner, Slot
 from pabal.streams._functions.signatures import UNKNOWN, Signature, item_of
@@ -110,7 +110,7 @@ def process_call(
         on_time=on_time if "on_time" in methods else None,
     )
     fields = state.type.fields
-    logic = "".join(code_text(method.function) for method in methods.values())
+    logic = "".join(code_text(one.function) + project_text(one.function) for one in methods.values())
     return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner, logic)
 
 
@@ -244,5 +244,5 @@ def fold_call(
         decode=decode,
         on_record=on_record,
     )
-    logic = code_text(function)
+    logic = code_text(function) + project_text(function)
     return KeyedCall(label, result, result.schema, rows.schema, (), (), lambda: runner, logic)

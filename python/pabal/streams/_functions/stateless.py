@@ -22,7 +22,7 @@ from pabal._client.serializing.serializers import (
 from pabal.registry._schemas.serializers import has_record_schema
 from pabal.streams._functions.batch_runner import BatchRunner, table_maker
 from pabal.streams._functions.calls import Call, Outcome, Runner, failure
-from pabal.streams._functions.code_text import code_text
+from pabal.streams._functions.code_text import code_text, project_text
 from pabal.streams._functions.context import RECORD_COLUMNS
 from pabal.streams._functions.row_runners import (
     Collect,
@@ -107,7 +107,8 @@ def map_batches_call(
     checked = entered if entered.is_unchecked else None
     runner = BatchRunner(signature.label, function, make_table, result, checked)
     opener = _opener(signature.label, runner, result, processes)
-    return Call(signature.label, result, rows.schema, (), opener, processes=processes)
+    logic = project_text(function)
+    return Call(signature.label, result, rows.schema, (), opener, processes=processes, logic=logic)
 
 
 def map_async_call(
@@ -134,7 +135,8 @@ def map_async_call(
     result, collect = _single_result(signature, returns)
     at_once = whole(at_once, "at_once", 1)
     opener = partial(AsyncRunner, signature.label, function, given, collect, at_once, limit)
-    return Call(signature.label, result, rows.schema, _record_columns(given), opener)
+    read, logic = _record_columns(given), project_text(function)
+    return Call(signature.label, result, rows.schema, read, opener, logic=logic)
 
 
 def source_call(deserializer: Deserializer | None, result: RowType) -> Call | None:
@@ -153,7 +155,7 @@ def source_call(deserializer: Deserializer | None, result: RowType) -> Call | No
     else:
         return None
     runner = RowRunner(label, read, Rows(rows, False), partial(one_result, result, False))
-    return Call(label, result, rows.schema, (), lambda: runner)
+    return Call(label, result, rows.schema, (), lambda: runner, logic=project_text(deserializer))
 
 
 def _read_kinds(kinds: Kinds, records: _core.Frame) -> Outcome:
@@ -213,7 +215,8 @@ def serializer_call(serializer: Serializer, rows: RowType, topic: str) -> Call:
     result = row_type(bytes | None)
     collect = partial(one_result, result, False)
     runner = RowRunner(signature.label, serialize, Rows(given, False), collect)
-    return Call(signature.label, result, rows.schema, (), lambda: runner)
+    logic = project_text(serializer)
+    return Call(signature.label, result, rows.schema, (), lambda: runner, logic=logic)
 
 
 def key_serializer_call(
@@ -234,7 +237,7 @@ def key_serializer_call(
     result = row_type(bytes | None)
     collect = partial(one_result, result, False)
     runner = RowRunner(label, serialize, Rows(untyped(key), False), collect)
-    return Call(label, result, key, (), lambda: runner)
+    return Call(label, result, key, (), lambda: runner, logic=project_text(serializer))
 
 
 def _single_result(signature: Signature, returns: object) -> tuple[RowType, Collect]:
@@ -273,9 +276,9 @@ def _row_call(
     rows = _rows(signature, stream)
     runner = RowRunner(signature.label, signature.function, rows, collect, finish)
     opener = _opener(signature.label, runner, result or stream, processes)
-    code = code_text(signature.function)
+    code, logic = code_text(signature.function), project_text(signature.function)
     read = _record_columns(rows)
-    return Call(signature.label, result, stream.schema, read, opener, code, processes)
+    return Call(signature.label, result, stream.schema, read, opener, code, processes, logic)
 
 
 def _opener(label: str, runner: Runner, result: RowType, processes: int) -> Callable[[], Runner]:
