@@ -34,7 +34,7 @@ def test_transactions_and_rows() -> None:
             case binlog.Rows(data):
                 reader = Reader(data)
                 current = Table(*table_name(reader), (), ())
-                table_map = TableMap(reader, current, Dialect({}, False, (9, 6, 0)), print)
+                table_map = TableMap(reader, current, Dialect({}, False, (9, 6, 0)))
                 assert (str(table_map.table), table_map.table.key) == ("shop.t", ("id",))
                 seen += event.changes(table_map)
             case binlog.End():

@@ -35,6 +35,9 @@ VALUES = [
     ("bit(10)", "513", "bytes", "AgE="),
     ("date", "'2026-01-31'", "date", "2026-01-31"),
     ("date", "'0000-00-00'", "date", None),
+    ("date", "'1975-00-00'", "date", "1975-00-00"),
+    ("datetime(2)", "0", "timestamp", None),
+    ("datetime", "'1975-03-00 12:00:00'", "timestamp", "1975-03-00T12:00:00"),
     ("time(3)", "'-838:00:01.25'", "time", "-838:00:01.250"),
     ("time(6)", "'-00:00:00.000001'", "time", "-00:00:00.000001"),
     ("datetime(1)", "'9999-12-31 23:59:59.9'", "timestamp", "9999-12-31T23:59:59.9"),
@@ -99,15 +102,15 @@ def test_snapshot_and_log_agree_on_every_type(database: Any, reader: Reader) -> 
         assert list(json.loads(full.headers["columns"]).values()) == [each[2] for each in values]
         assert list(full.value.values()) == [each[3] for each in values]
         assert set(empty.value.values()) == {None, 2}
-    assert "c13 of" in str(reader.warnings)  # Its date has a zero.
 
 
-def test_a_zero_date_fits_debeziums_schema(mariadb: Mariadb, database: Any) -> None:
+@pytest.mark.parametrize("day", ["0000-00-00", "1975-03-00"])
+def test_a_zero_date_fits_debeziums_schema(mariadb: Mariadb, database: Any, day: str) -> None:
     database.query("set sql_mode = ''")
     database.query("create table t (optional date, required date not null)")
     reader = Reader(MysqlSource(mariadb.dsn(database.db.decode()), format="debezium"))
     for _ in ("snapshot", "log"):
-        database.query("insert into t values (0, 0)")
+        database.query(f"insert into t values ('{day}', '{day}')")
         (record,) = reader.read()
         value = record.value.get("payload", record.value)
         assert value["after"] == {"optional": None, "required": 0}

@@ -126,6 +126,12 @@ def _temporal(column: Column, mode: str) -> tuple[Schema, ToJson]:
         in_millis = False
     unit, micro = (1000, "") if in_millis else (1, "Micro")
 
+    def existing(convert: ToJson, text: str) -> str:
+        try:
+            return convert(text)
+        except ValueError:  # MySQL allows dates such as 2026-00-00.
+            return _lost(column, "format=row", "invalid dates", "null" if column.nullable else "0")
+
     def day(text: str) -> str:
         return _INFINITE_DATES.get(text) or str(day_count(text))
 
@@ -143,12 +149,12 @@ def _temporal(column: Column, mode: str) -> tuple[Schema, ToJson]:
 
     match column.type:
         case "date":
-            return _named("int32", f"{package}Date"), day
+            return _named("int32", f"{package}Date"), partial(existing, day)
         case "time":
             schema = _named("int32" if in_millis else "int64", f"{package}{micro}Time")
             return schema, lambda text: str(microsecond_count(text) // unit)
         case "timestamp":
-            return _named("int64", f"{package}{micro}Timestamp"), timestamp
+            return _named("int64", f"{package}{micro}Timestamp"), partial(existing, timestamp)
         case _:
             return _named("string", f"{_TIME}ZonedTimestamp"), zoned
 

@@ -25,9 +25,9 @@ _TO_TEXT: dict[str, Callable[[Any], str | None]] = {
     "bytes": values.bytes_text,
     "float32": lambda text: values.float32_text(float(text)),
     "float64": lambda text: repr(float(text)),
-    "date": values.valid_date,
-    "timestamp": values.valid_date,
-    "timestamptz": lambda text: values.valid_date(f"{text}+00"),
+    "date": values.unless_zero,
+    "timestamp": values.unless_zero,
+    "timestamptz": lambda text: values.unless_zero(f"{text}+00"),
 }
 
 
@@ -46,12 +46,10 @@ class MysqlSnapshot:
         *,
         patience: float = 1.0,
         without_transactions: Collection[TableId] = (),
-        warn: Callable[[str], None] = lambda warning: None,
     ) -> None:
         connection = self._connection = stack.enter_context(closing(Connection(dsn)))
         self._current = stack.enter_context(closing(Connection(dsn)))  # Outside of the snapshot.
         self._without_transactions = without_transactions
-        self._warn = warn
         names = [quoted(table.schema, table.name) for table in tables.values()]
         connection.query("set session transaction isolation level repeatable read")
         limit = "max_statement_time" if connection.is_mariadb else "max_execution_time"
@@ -95,7 +93,7 @@ class MysqlSnapshot:
             raise Postponed(ALTERED)
 
     def _batches(self, table: Table, query: str) -> Iterator[Sequence[Row]]:
-        converters = [self._converter(table, column) for column in table.columns]
+        converters = list(map(_converter, table.columns))
         batch, size = [], 0
         try:
             for row in self._connection.rows(query):
@@ -112,11 +110,9 @@ class MysqlSnapshot:
         if batch:
             yield list(map(_texts, converters, zip(*batch)))
 
-    def _converter(self, table: Table, column: Column) -> Callable[[Any], str | None]:
-        convert = _address if column.declared == "inet6" else _TO_TEXT.get(column.type, _text)
-        if column.type.startswith(("date", "timestamp")):
-            return values.or_warn(convert, values.zero_date_warning(table, column.name), self._warn)
-        return convert
+
+def _converter(column: Column) -> Callable[[Any], str | None]:
+    return _address if column.declared == "inet6" else _TO_TEXT.get(column.type, _text)
 
 
 def _expression(column: Column) -> str:

@@ -200,7 +200,6 @@ class MysqlSource(LogSource):
                         attempt,
                         patience=self._patience,
                         without_transactions=plain,
-                        warn=self.context._warn,
                     )
                     stack.enter_context(attempt.pop_all())
                 break
@@ -360,7 +359,7 @@ class MysqlSource(LogSource):
     def _read_table_map(self, data: bytes) -> TableMap:
         reader = Reader(data)
         current = catalog.describe(self._connection, *table_name(reader))
-        return TableMap(reader, current, self._dialect, self.context._warn)
+        return TableMap(reader, current, self._dialect)
 
 
 def _id(name: Name) -> str:

@@ -49,7 +49,6 @@ _TYPES = {
 _COMPRESSED = {140, 141}
 _INTEGER_SIZES = {"tinyint": 1, "smallint": 2, "mediumint": 3, "int": 4, "bigint": 8}
 _NUMERIC = {*_INTEGER_SIZES, "float", "double", "decimal"}
-_DATES = {"date", "datetime", "timestamp"}
 _STRINGS = {"char", "varchar", "text", "vector"}
 # Types of MariaDB that the log shows as BINARY, by name and size.
 _DISGUISED: dict[tuple[str, int], Callable[[bytes], str]] = {
@@ -105,14 +104,9 @@ def table_name(reader: Reader) -> tuple[str, str]:
 
 
 class TableMap:
-    """A table as it was when rows were logged. ``reader`` stands after the table's name.
+    """A table as it was when rows were logged. ``reader`` stands after the table's name."""
 
-    ``warn`` is told of each value that has to be sent as null.
-    """
-
-    def __init__(
-        self, reader: Reader, current: Table, dialect: Dialect, warn: Callable[[str], None]
-    ) -> None:
+    def __init__(self, reader: Reader, current: Table, dialect: Dialect) -> None:
         codes, parameters = reader.counted(), Reader(reader.counted())
         self._bitmap_size = (len(codes) + 7) // 8
         nullable = reader.integer(self._bitmap_size)
@@ -128,10 +122,6 @@ class TableMap:
             if is_binary and (declared.get(field.name), field.parameters[1]) in _DISGUISED:
                 field.declared = declared[field.name]
         self._readers = [_value_reader(field) for field in fields]
-        for index, field in enumerate(fields):
-            if field.declared in _DATES:
-                warning = values.zero_date_warning(current, field.name)
-                self._readers[index] = values.or_warn(self._readers[index], warning, warn)
         self._documents = [index for index, field in enumerate(fields) if field.declared == "json"]
         columns = tuple(
             _column(field, bool(nullable >> index & 1))

@@ -7,11 +7,6 @@ import zlib
 from array import array
 from collections.abc import Callable
 from datetime import datetime, timedelta
-from typing import TypeVar
-
-from pabal.connect._sources.rows import Table
-
-T = TypeVar("T")
 
 _BYTES_FOR_DIGITS = (0, 1, 1, 2, 2, 3, 3, 4, 4, 4)
 _CODECS = {
@@ -92,31 +87,9 @@ def float32_text(value: float) -> str:
     return repr(value)
 
 
-def valid_date(text: str) -> str | None:
-    """Return a date, with or without a time, or None if its year, month or day is zero."""
-    return None if text.startswith("0000") or "-00" in text else text
-
-
-def zero_date_warning(table: Table, column: str) -> str:
-    """Return the warning for a column in which `valid_date` has found no date."""
-    return (
-        f"column {column} of {table} has dates such as 0000-00-00, which are sent as null, or as "
-        "1970-01-01 where Debezium's format allows no null"
-    )
-
-
-def or_warn(
-    convert: Callable[[T], str | None], warning: str, warn: Callable[[str], None]
-) -> Callable[[T], str | None]:
-    """Return a function like ``convert`` that gives a warning when its result is None."""
-
-    def checked(value: T) -> str | None:
-        text = convert(value)
-        if text is None:
-            warn(warning)
-        return text
-
-    return checked
+def unless_zero(text: str) -> str | None:
+    """Return a date, with or without a time, or None if it is MySQL's value for no date."""
+    return text if text.strip("0-:.+ ") else None
 
 
 def read_decimal(reader: Reader, precision: int, scale: int) -> str:
@@ -135,7 +108,7 @@ def read_decimal(reader: Reader, precision: int, scale: int) -> str:
 def read_date(reader: Reader) -> str | None:
     """Read a DATE."""
     bits = reader.integer(3)
-    return valid_date(f"{bits >> 9:04}-{bits >> 5 & 15:02}-{bits & 31:02}")
+    return unless_zero(f"{bits >> 9:04}-{bits >> 5 & 15:02}-{bits & 31:02}")
 
 
 def read_time(reader: Reader, precision: int) -> str:
@@ -145,7 +118,7 @@ def read_time(reader: Reader, precision: int) -> str:
 
 def read_datetime(reader: Reader, precision: int) -> str | None:
     """Read a DATETIME."""
-    return valid_date(datetime_text(_read_packed(reader, 5, precision), precision))
+    return unless_zero(datetime_text(_read_packed(reader, 5, precision), precision))
 
 
 def read_timestamp(reader: Reader, precision: int) -> str | None:
