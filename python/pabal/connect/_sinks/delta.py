@@ -130,6 +130,9 @@ class DeltaSink(Location, LakeSink):
         except delta.exceptions.CommitFailedError as error:
             raise Conflict(error) from None
 
+    def _local_folder(self, name: str) -> Path | None:
+        return Path(name) if self.is_local() else None
+
     def _template(self) -> str:
         return str(self.path)
 

@@ -160,6 +160,14 @@ class IcebergSink(LakeSink):
         except self._errors.CommitFailedException as error:
             raise Conflict(error) from None
 
+    def _local_folder(self, name: str) -> Path | None:
+        if (table := self.load(name)) is None:
+            return None
+        scheme, _, path = require("pyiceberg.io.pyarrow", _PACKAGE).PyArrowFileIO.parse_location(
+            table.location()
+        )
+        return Path(path) if scheme == "file" else None
+
     def _template(self) -> str:
         return self.table
 

@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import tempfile
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 from typing import Any, ClassVar, Literal
 
+from pabal._base.real_time import since_1970
+from pabal._host.durability import sync_file
 from pabal._protocol.records import TopicPartition
 from pabal.connect._api import ConfigError, Sink, require
 from pabal.connect._sinks.targets import Fenced, blocking, refuse_shared_table
 from pabal.connect._sinks.values import check_choices, check_types
 
 _ATTEMPTS = 5  # Of one commit, before the worker pauses the task and shows the error.
+_COARSEST_SECONDS = 2  # The resolution of files' times, on any file system.
 _CURRENT_ROWS = "pabal/upsert"  # Stored like an offset, in a table that is not a log.
 _Stored = tuple[int | None, int | None]
 _Commit = Callable[[Any, Any, Mapping[str, int]], None]  # See `LakeSink.append`.
@@ -110,7 +116,7 @@ class LakeSink(Sink, ABC):
 
     def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
         for name, group in self._by_table(list(offsets)).items():
-            with blocking(group, *self._table_errors()):
+            with blocking(group, *self._table_errors()), self._synced(name):
                 if (table := self.load(name)) is not None:
                     empty = self.schema_of(table).empty_table()
                     self._commit(table, empty, {at: offsets[at] for at in group}, self.append)
@@ -121,7 +127,7 @@ class LakeSink(Sink, ABC):
         records = dict(by_partition(batch))
         for name, group in self._by_table(list(records)).items():
             join = require("pyarrow", "pyarrow").concat_tables
-            with blocking(group, *self._table_errors()):
+            with blocking(group, *self._table_errors()), self._synced(name):
                 self._write_or_halve(name, join(records[partition] for partition in group))
 
     def _has_row_for_key(self) -> bool:
@@ -134,6 +140,27 @@ class LakeSink(Sink, ABC):
     def _table_errors(self) -> tuple[type[Exception], ...]:
         """Return the errors of the library that concern only one table."""
         return ()
+
+    def _local_folder(self, name: str) -> Path | None:
+        """Return the folder of a table, if it is on a disk."""
+        return None
+
+    @contextmanager
+    def _synced(self, name: str) -> Iterator[None]:
+        """Make durable what the block writes to a table, which the libraries do not."""
+        began = since_1970() - _COARSEST_SECONDS
+        yield
+        if (folder := self._local_folder(name)) is None:
+            return
+        for path in (*folder.rglob("*"), folder, *folder.absolute().parents):
+            # Other programs may delete old files, and a parent may be another user's.
+            with suppress(FileNotFoundError, PermissionError):
+                if path.stat().st_mtime >= began:
+                    descriptor = os.open(path, os.O_RDONLY)
+                    try:
+                        sync_file(descriptor)
+                    finally:
+                        os.close(descriptor)
 
     def _write_or_halve(self, name: str, records: Any) -> None:
         """Write what the table's constraints accept. Each half is committed with its offsets."""

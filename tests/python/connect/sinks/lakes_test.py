@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from datetime import date, datetime, timezone
 from decimal import Decimal
+from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
 import pytest
 
 from pabal._protocol.records import TopicPartition
+from pabal.connect._sinks import lakes
 from pabal.connect._sinks.arrow_rows import RowReader
 from pabal.connect._sinks.targets import Fenced
 from python.connect.cases import all_pairs
@@ -195,3 +198,16 @@ def test_a_users_iceberg_table_keeps_its_offsets_through_maintenance(target: Ice
     assert "commit.retry.num-retries" not in table.properties
     assert (target.rows(), sorted(task.rejected)) == (USERS_ROWS[:1], [1, 2])
     assert target.task().offset == 3
+
+
+@pytest.mark.parametrize("kind", ["delta", "iceberg"])
+def test_a_commit_to_a_disk_is_synced(
+    target: Target, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced = set()
+    monkeypatch.setattr(lakes, "sync_file", lambda file: synced.add(os.fstat(file).st_ino))
+    task = target.task(mode="upsert")
+    for value in ({"id": 1, "price": 1}, {"id": 1, "price": 1.5}, None):
+        task.write(record(value, {"id": 1}))
+        folder = tmp_path / target.kind
+        assert {path.stat().st_ino for path in (folder, *folder.rglob("*"))} <= synced
