@@ -50,7 +50,8 @@ class SqlSink(Sink, ABC):
         A name that is too long is cut, and ends in a checksum.
     key : sequence of str
         The columns that identify a row. By default the table's primary key, or else the fields of
-        the record's key. Other rows are appended, unless their topic is compacted.
+        the record's key. Other rows are appended, unless their topic is compacted. If you set it,
+        the table's collation decides which keys of plain records are equal.
     key_from : {"auto", "key", "value", "offset", "none"}
         Where the sink finds the values of the ``key`` columns. "auto" looks in the record's value,
         then in its key. "offset" uses the record's topic, partition and offset; "none" appends
@@ -324,7 +325,9 @@ class SqlSink(Sink, ABC):
             yield Edit(self._selected(change.row), (), types, False, is_plain, unchanged)
 
     def _has_exact_key(self, change: Change, topic: str) -> bool:
-        """Return whether a change is one of a table, in which other spellings are other rows."""
+        """Return whether other spellings of a change's key are other rows, as in a table."""
+        if self._finds_key and self._writer.is_new:
+            return True
         is_named = change.has_named_key or change.row_key is not None
         is_exact = is_named or not (change.operation is None or change.is_bare_tombstone)
         if change.row is not None or change.envelope:

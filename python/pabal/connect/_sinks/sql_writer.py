@@ -314,10 +314,11 @@ class SqlWriter:
         key = message.changes[-1].key_fields()
         if not (table and (loose := table.loose_among(table.key or key))):
             return ""
+        is_plain = self.follows_keys and message.changes[-1].operation is None
         return (
             f"; keys that differ only in case, accents or spaces may be equal in {named(loose)} of "
             f"table {table}, unless it has a binary collation"
-        )
+        ) + is_plain * "; if such keys are one row, name their columns in the setting key"
 
     def _require_same_key(self, message: Message) -> None:
         """Block a partition whose rows collide because the table has another key than they."""

@@ -161,12 +161,12 @@ def test_a_refused_row_makes_the_driver_log_nothing(
     assert [one.message for one in caplog.records if one.name.startswith("psycopg")] == []
 
 
-def create_ignoring_case(target: SqlTarget, constraint: str) -> Task:
+def create_ignoring_case(target: SqlTarget, constraint: str, **settings: object) -> Task:
     if target.kind == "postgres":
         options = "provider = icu, locale = 'und-u-ks-level2', deterministic = false"
         target.execute(f"create collation any_case ({options})")
     target.execute(f"create table orders (name {IGNORING_CASE[target.kind]} {constraint}, id int)")
-    return target.task()
+    return target.task(**settings)
 
 
 @every_database
@@ -191,8 +191,17 @@ def test_the_collation_of_a_unique_column_is_named_as_the_cause(target: SqlTarge
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
-def test_the_collation_decides_for_plain_records(target: SqlTarget) -> None:
+def test_a_collation_does_not_merge_plain_records(target: SqlTarget) -> None:
     task = create_ignoring_case(target, "primary key")
+    task.write({"name": "aB3", "id": 1}, {"name": "Ab3", "id": 2}, record(None, "AB3"))
+    task.write({"name": "aB3", "id": 3})
+    assert (target.ids(), list(task.rejected)) == ([3], [1])
+    assert "name their columns in the setting key" in task.rejected[1]
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
+def test_the_collation_decides_for_plain_records_with_a_chosen_key(target: SqlTarget) -> None:
+    task = create_ignoring_case(target, "primary key", key=["name"])
     task.write({"name": "Bob@x", "id": 1})
     task.write(*({"name": name, "id": n} for n, name in enumerate(["bob@x", "BOB@x", "bob@x"])))
     assert target.ids() == [2]
