@@ -196,8 +196,10 @@ class _Feeder:
             self._starts.commit(self._written)
         self._aside = {at: self._aside.get(at, 0) for at in resting} | self._held
         self._renewals.unassigned = resting
-        self._ends = self._starts.listed(share, "latest")
+        self._ends = self._starts.ends(share)
         self._check_not_ahead(self._ends)
+        if self._task.should_run and self._starts.is_commit_due():
+            self._starts.commit(self._written)
         self._update_lag()
         is_waiting = self._task.missing_topics or not share
         pause = _WAITING_SECONDS if is_waiting else _DISCOVERY_SECONDS

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from pabal._base.real_time import since_1970
 from pabal._client.consuming.consumer import Consumer
 from pabal._client.producing.producer import core_of
 from pabal._client.requests import batches, epochs
@@ -21,13 +22,12 @@ from pabal.errors import TopicAuthorizationFailedError
 
 _FETCH_BYTES = 4 << 20
 _USUAL_TOMBSTONE_MS = 24 * 3_600_000  # Kafka's default for delete.retention.ms.
+_COMMIT_SECONDS = 600  # How often a sink without new records commits that it is still caught up.
 
 
-def _words(committed: OffsetAndMetadata) -> tuple[str, str, str]:
-    """Return the owner, the topic's id and the leader epoch that `Starts.commit` has written."""
-    owner, _, rest = committed.metadata.partition(" ")
-    topic_id, _, epoch = rest.partition(" ")
-    return owner, topic_id, epoch
+def _words(committed: OffsetAndMetadata | None) -> list[str]:
+    """Return the owner, the topic's id, the leader epoch and the time that `Starts.commit` adds."""
+    return [*(committed.metadata if committed else "").split(" "), "", "", ""][:4]
 
 
 class Starts:
@@ -53,21 +53,38 @@ class Starts:
         # The partitions that start at an offset of the group, which the target does not know.
         self._adopted: set[TopicPartition] = set()
         self._epochs: dict[TopicPartition, int] = {}  # Of the leaders, when the reading began.
+        # In seconds since 1970. All records that the sink has yet to write came after that time.
+        self._caught_up_at: dict[TopicPartition, int] = {}
+        self._ends: Offsets = {}
+        self._listed_at = self._committed_at = int(since_1970())
 
     def listed(self, partitions: Sequence[TopicPartition], at: Any) -> Offsets:
         """Return the starts or the ends of partitions."""
         offsets = self._admin.list_offsets(partitions, at)
         return {partition: offset or 0 for partition, offset in offsets.items()}
 
+    def ends(self, partitions: Sequence[TopicPartition]) -> Offsets:
+        """Return the ends of partitions. An offset that reaches one was caught up at this time."""
+        now = int(since_1970())
+        self._ends, self._listed_at = self.listed(partitions, "latest"), now
+        return self._ends
+
+    def is_commit_due(self) -> bool:
+        """Return whether the committed times are old."""
+        return self._listed_at >= self._committed_at + _COMMIT_SECONDS
+
     def commit(self, offsets: Offsets) -> None:
-        """Commit offsets to the group, each with its topic's id and a leader epoch."""
+        """Commit offsets to the group, each with the `_words`."""
         commits: dict[tuple[str, int], OffsetAndMetadata] = {}
         for at, offset in offsets.items():
             is_copy = self._keeps_offsets and at not in self._adopted
             owner = OFFSET_OF_TARGET if is_copy else OFFSET_OF_GROUP
-            metadata = f"{owner} {self._ids[at.topic]} {self._epochs.get(at) or ''}"
-            commits[at] = OffsetAndMetadata(offset, metadata.rstrip())
+            if at in self._ends and offset >= self._ends[at]:
+                self._caught_up_at[at] = self._listed_at
+            words = owner, self._ids[at.topic], self._epochs.get(at) or 0, self._caught_up_at[at]
+            commits[at] = OffsetAndMetadata(offset, " ".join(map(str, words)))
         self._consumer.commit(commits)
+        self._committed_at = self._listed_at
 
     def find(self, partitions: Sequence[TopicPartition]) -> Offsets:
         """Return where to start: as a person has set it, else as the target or the group says."""
@@ -108,6 +125,12 @@ class Starts:
             # The group is ahead of the target after transaction markers and dropped records.
             read = max(known.get(at, 0), committed[at].offset) if at in committed else offset
             is_new = at not in self._started
+            owner, _, _, time = _words(committed.get(at))
+            is_own = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
+            if at in chosen or offset <= starts[at]:
+                self._caught_up_at[at] = int(since_1970())
+            else:
+                self._caught_up_at[at] = int(time) if is_own and time else 0
             if read < starts[at]:
                 self._report_loss(at, starts[at] - read, starts[at])
             elif offset < starts[at] and is_new:
@@ -122,7 +145,7 @@ class Starts:
     def _committed(self, at: TopicPartition) -> OffsetAndMetadata | None:
         """Return the group's offset, unless a late commit has stored it for an older topic."""
         if found := self._consumer.committed(at):
-            owner, topic_id, _ = _words(found)
+            owner, topic_id, *_ = _words(found)
             is_ours = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
             if is_ours and topic_id not in ("", self._ids[at.topic]):
                 return None
@@ -164,7 +187,7 @@ class Starts:
 
         The group's offset is safe, because a link never leaves it beyond the place of a cut.
         """
-        owner, _, word = _words(committed) if committed else ("", "", "")
+        owner, _, word, _ = _words(committed)
         known, name = committed.offset if committed else 0, f"{at.topic}-{at.partition}"
         if offset <= known or self._epochs[at] < epochs.LEAP:
             return offset
@@ -234,7 +257,9 @@ class Starts:
             kept_ms = sum(int(config[name].value or 0) for name in names)
         with self._task.storage.clients.producer() as producer:
             safe_since = core_of(producer).now() - kept_ms
-        if self._has_gap_before(at, offset, safe_since):
+        # The records' own timestamps may be those of old events.
+        is_recent = self._caught_up_at[at] * 1000 >= safe_since
+        if not is_recent and self._has_gap_before(at, offset, safe_since):
             raise Blocked(
                 [at],
                 f"the sink is further behind in {at.topic} than the topic keeps tombstones "

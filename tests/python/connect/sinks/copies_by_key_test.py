@@ -207,6 +207,21 @@ def test_a_copy_stops_if_it_may_have_missed_a_tombstone(cluster, worker, target,
 
 
 @only_sqlite
+def test_old_timestamps_are_not_taken_for_expired_tombstones(cluster, worker, target):
+    config = {"segment.ms": 1000, "min.cleanable.dirty.ratio": 0}
+    orders = cluster.create_topic("orders", 1, compact=True, config=config)
+    rows = [{"id": id, "at": 1_600_000_000_000 + 5000 * n} for n, id in enumerate([1, 2, 2, 3])]
+    orders.write(rows[0], key="id", time="at")
+    copy(worker, target, orders)
+    for row in rows[1:]:
+        orders.write(row, key="id", time="at")
+        cluster.clock.advance(minutes=1)
+    assert len(orders.read()) == 3
+    copy(worker, target, orders)
+    assert target.ids() == [1, 2, 3]
+
+
+@only_sqlite
 def test_a_field_that_is_always_null_does_not_hide_a_missing_one(target):
     rows = [{"id": 1, "phone": "555"}, {"id": 1, "note": None}]
     target.task().write(*(record(row, {"id": 1}) for row in rows))
