@@ -29,6 +29,9 @@ struct Placement {
     bool has_idle_deletions = false;
     bool has_own_times = false;    // They come from a source with `Source::time`.
     bool is_from_windows = false;  // They come when time passes, not when a record is read.
+    bool are_events = false;       // They are the rows of a source with `Source::time`.
+    bool is_sorted = false;        // They have passed an `Order` since they changed partition.
+    EarlyVersion early_version = EarlyVersion::first;
 };
 
 std::string topic_name(std::string name) {
@@ -116,10 +119,9 @@ private:
                 PABAL_TRY_ASSIGN(inputs[0], add_before(*step, Retract(), inputs[0], "-rows"));
             }
             PABAL_TRY_ASSIGN(inputs[0], by_key(*step, group_key(aggregate->key), inputs[0]));
-            if (aggregate->fold || aggregate->ttl || feeds_join ||
-                aggregate->window.kind == Window::Kind::session) {
-                return put_in_order(step);
-            }
+            // Sessions take rows in any order within their grace.
+            if (aggregate->window.kind == Window::Kind::session) return put_in_order(step, false);
+            if (aggregate->fold || aggregate->ttl || feeds_join) return put_in_order(step);
         } else if (is_one_of<Over>(*step)) {
             return prepare_over(step);
         } else if (const auto* process = std::get_if<Process>(&action)) {
@@ -151,9 +153,9 @@ private:
             PABAL_TRY_ASSIGN(input, gathered(*step, over.key, input, ""));
             places_[input].gathered_by = text_of(over.key);
         }
-        if (places_[input].is_mixed && !goes_by_time(over.window)) {
+        const Order order{places_[input].is_from_windows, places_[input].are_events};
+        if (needs(order, input) && !goes_by_time(over.window)) {
             step->name = numbered(stem + "-order", input);
-            const Order order{places_[input].is_from_windows};
             PABAL_TRY_ASSIGN(input, add_before(*step, order, input, ""));
         }
         PABAL_TRY_ASSIGN(const std::string frame, check_window(over));
@@ -289,9 +291,14 @@ private:
         return add_before(user, table, input, suffix);
     }
 
-    Status put_in_order(Step* step) {
-        if (!places_[step->inputs[0]].is_mixed) return {};
-        PABAL_TRY_ASSIGN(step->inputs[0], add_before(*step, Order(), step->inputs[0], "-order"));
+    bool needs(const Order& order, std::size_t input) const {
+        return places_[input].is_mixed || (order.sorts && !places_[input].is_sorted);
+    }
+
+    Status put_in_order(Step* step, bool may_sort = true) {
+        const Order order{.sorts = may_sort && places_[step->inputs[0]].are_events};
+        if (!needs(order, step->inputs[0])) return {};
+        PABAL_TRY_ASSIGN(step->inputs[0], add_before(*step, order, step->inputs[0], "-order"));
         return {};
     }
 
@@ -318,6 +325,7 @@ private:
             }
             if (place.is_global) table->history.reset();
             node.orders_by_time = table->history && comes_in_any_order(node.step.inputs[0]);
+            node.early_version = place.early_version;
         }
         const bool tracks_keys = is_one_of<Sink>(node.step) && place.has_idle_deletions;
         if (tracks_keys)
@@ -408,7 +416,8 @@ private:
             return {.by = by,
                     .topics = {node.topic},
                     .is_global = source->is_global,
-                    .has_own_times = source->time.has_value()};
+                    .has_own_times = source->time.has_value(),
+                    .are_events = source->time && !source->is_table};
         }
         Placement place = places_[step.inputs[0]];
         if (is_one_of<Receive>(step)) {
@@ -422,7 +431,10 @@ private:
                     "",
                     place.has_idle_deletions,
                     place.has_own_times,
-                    place.is_from_windows};
+                    place.is_from_windows,
+                    place.are_events,
+                    false,
+                    place.early_version};
         }
         for (const std::size_t input : std::span(step.inputs).subspan(1)) {
             const Placement& other = places_[input];
@@ -431,7 +443,13 @@ private:
                 place.by = Placement::By::nothing;
             }
             place.topics.insert(other.topics.begin(), other.topics.end());
-            place.is_mixed = place.is_mixed || !is_one_of<JoinTable>(step);
+            if (is_one_of<JoinTable>(step)) continue;
+            place.is_mixed = true;
+            place.are_events = place.are_events || other.are_events;
+            if (other.early_version == EarlyVersion::newest &&
+                place.early_version == EarlyVersion::first) {
+                place.early_version = EarlyVersion::newest;
+            }
         }
         if (const auto* with_key = std::get_if<WithKey>(&step.action)) {
             const Key& key = with_key->key;
@@ -446,10 +464,20 @@ private:
         const bool merges_tables = is_one_of<Merge>(step) && input_shape(plan_, node).is_table;
         if (is_one_of<Subscribe, Answer>(step) || explodes_table(step) || merges_tables)
             place.by = Placement::By::nothing;
-        if (is_one_of<Order>(step)) place.is_mixed = false;
+        if (is_one_of<Order>(step)) {
+            place.is_mixed = false;
+            place.is_sorted = true;
+        }
+        if (is_one_of<Aggregate>(step) && place.early_version != EarlyVersion::nothing) {
+            place.early_version =
+                aggregates_table(plan_, node) ? EarlyVersion::newest : EarlyVersion::nothing;
+        }
+        if (is_one_of<Aggregate, Table>(step)) place.are_events = false;
         if (const Aggregate* one = aggregate_of(step); one && goes_by_time(one->window)) {
             place.is_from_windows = !one->emits_updates;
             place.is_mixed = place.is_mixed && !is_one_of<Over>(step);
+            place.are_events = false;
+            place.early_version = EarlyVersion::first;
         } else if (is_one_of<Aggregate, Merge, JoinStreams, Process, Table>(step)) {
             place.is_from_windows = false;
         }

@@ -19,6 +19,13 @@ namespace pabal::streams {
 // Stands for a missing index.
 inline constexpr std::size_t none = SIZE_MAX;
 
+// What a join finds in a table for a row that is older than all versions of its key.
+enum class EarlyVersion {
+    first,
+    newest,   // It aggregates a table, of whose rows its first version has only one.
+    nothing,  // It aggregates events, which had not happened yet.
+};
+
 struct Plan {
     struct Topic {
         // A topic that the program both reads and writes is listed once, as a source.
@@ -70,6 +77,7 @@ struct Plan {
         bool needs_all_rows = false;  // This step or a later one goes wrong if time passes a row.
         // A `Table` whose updates may come in any order, so that their timestamps decide.
         bool orders_by_time = false;
+        EarlyVersion early_version = EarlyVersion::first;  // Of a `Table`.
         bool keeps_versions = false;  // A join of tables; see stages/update_order.h.
         // For a step that reads a topic: the joins that may pause it until their tables catch up.
         std::vector<std::size_t> waits_for;

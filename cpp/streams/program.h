@@ -281,6 +281,8 @@ struct Receive {};
 struct Order {
     // Other partitions are awaited even at their ends, since their windows have yet to close.
     bool follows_time = false;
+    // The rows have times of their own, by which a run that stops at the end sorts them all.
+    bool sorts = false;
 };
 // Turns each update of a table into its old row, marked as "@deleted", and its new row.
 struct Retract {};

@@ -1,6 +1,6 @@
-// Joins a stream with what a table said at the time of each row; a key's first version also counts
-// for earlier rows. A row waits until the table has passed its time or is at its end. After a
-// start, rows wait for the table's end in any case, because a table is not always written in the
+// Joins a stream with what a table said at the time of each row; see `EarlyVersion` for rows that
+// are older than all of it. A row waits until the table has passed its time or is at its end. After
+// a start, rows wait for the table's end in any case, because a table is not always written in the
 // order of its timestamps.
 #include <algorithm>
 

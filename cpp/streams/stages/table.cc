@@ -300,8 +300,16 @@ std::vector<TableStage::Version> TableStage::newest(const columns::Column& keys)
 TableStage::Version TableStage::as_of(std::string_view key, Version newest, Time time,
                                       columns::Arena* arena) {
     newest.is_first = newest.is_first || !history_;
-    const Version version =
+    Version version =
         newest.time <= time || newest.is_first ? newest : replaced_at(key, time, arena);
+    const bool is_early = version.time > time || version.time == no_time;
+    if (is_early && node_.early_version == EarlyVersion::newest) {
+        version = newest;
+        version.is_first = true;
+    } else if (history_ && node_.early_version == EarlyVersion::nothing) {
+        if (is_early) return {};
+        version.is_first = false;
+    }
     // The key has expired even if the table's own time has not come so far.
     const std::optional<Duration>& ttl = node_.shape.ttl;
     return ttl && version.exists && version.time + ttl->to_microseconds() <= time ? Version()

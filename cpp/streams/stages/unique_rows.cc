@@ -42,7 +42,7 @@ public:
 
     Progress advance(std::span<const Progress> inputs) override {
         // The end of a run forgets nothing, so that the next run still knows the keys.
-        move_time_to(inputs.front().time);
+        move_time_to(inputs.front().last_time());
         if (context_.options.stops_at_end && !inputs.front().is_finished) return inputs.front();
         for (Slot* slot : take_due_slots(&timers_, time(), most_rows_per_pass)) {
             if (!slot->exists()) continue;

@@ -51,11 +51,10 @@ def test_a_silent_key_is_deleted_and_starts_anew(is_joined, seed):
     assert {key: row["n"] for key, row in written.items() if row} == expected
     assert {row["key"] for row in test.table("pings").scan().to_pylist()} == expected.keys()
     if is_joined:
-        first = {key: second for second, key in reversed(events)}  # It counts for earlier rows.
         answers = [
-            (now, counts[key], max(s for s, one in events if one == key and s <= at))
+            (now, counts[key], max(s for s, one in events if one == key and s <= now))
             for now, key in questions
-            if key in (counts := counts_at(events, at := max(now, first[key])))
+            if key in (counts := counts_at(events, now))
         ]
         assert [tuple(row.values()) for row in test.read("answers")] == answers
 

@@ -10,7 +10,16 @@ from random import Random
 import pytest
 
 import pabal
-from pabal.streams import FailedRecordError, TestDriver, col, hopping, session, sliding, tumbling
+from pabal.streams import (
+    FailedRecordError,
+    TestDriver,
+    col,
+    hopping,
+    record,
+    session,
+    sliding,
+    tumbling,
+)
 from support.seed import SEED
 
 HOUR = 3_600_000
@@ -261,3 +270,87 @@ def test_unique_finds_the_duplicates_among_unsorted_rows(rows, cluster):
     oldest = min(sales, key=lambda sale: sale["at"])
     with pytest.raises(FailedRecordError, match=r"partly late.*within="):
         shop.load(cluster, {"sales": [oldest]}).run(cluster, until="end")
+
+
+@dataclass
+class Clerk:
+    shop: str
+
+
+@pytest.mark.parametrize("is_joined", [False, True])
+def test_a_join_sees_all_rows_of_an_aggregate_that_were_loaded_later(is_joined, rows, cluster):
+    shop = Shop()
+    rows["clerks"] = [{"id": n, "shop": SHOPS[n * n % 4]} for n in range(5)]
+    clerks = shop.program.table(f"{shop.id}.clerks", Clerk)
+    counts = clerks.group_by("shop").agg(n=col("shop").len()).filter(col("n") > 2)
+    if is_joined:
+        counts = shop.program.table(f"{shop.id}.towns", Town).join(counts)
+    shop.sales.join(counts, on="shop").select("id", "n").to(f"{shop.id}.out")
+    shop.load(cluster, {name: rows[name] for name in ("sales", "towns")})
+    topic = cluster.create_topic(f"{shop.id}.clerks", partitions=3)
+    for n, clerk in enumerate(rows["clerks"]):
+        topic.write({**clerk, "hired": START + (300 + n) * HOUR}, key="id", time="hired")
+    shop.program.run(cluster, until="end")
+    counts = "select shop, count(*) n from clerks group by shop having n > 2"
+    query = f"select id, n from sales join ({counts}) using (shop)"
+    assert shop.results(cluster) == answer(query, rows) != {}
+
+
+@dataclass
+class Running:
+    total: int = 0
+
+    def on_record(self, sale: Sale) -> "Total":
+        self.total += sale.id
+        return Total(sale.id, self.total)
+
+
+@dataclass
+class Total:
+    id: int
+    total: int
+
+
+def with_earlier_sales(sales):
+    firsts = sales.filter(col("id") < 10).group_by("shop").agg(total=IDS)
+    return sales.join(firsts, on="shop", how="left").select("id", "total")
+
+
+SO_FAR = "select id, sum(id) over (partition by {} order by at) from sales"
+IN_ORDER = {
+    "cum_sum": (
+        lambda sales: sales.select("id", total=col("id").cum_sum().over("shop")),
+        SO_FAR.format("shop"),
+    ),
+    "shift": (
+        lambda sales: sales.select("id", before=col("id").shift()),
+        "select id, lag(id) over (order by at) from sales",
+    ),
+    "process": (lambda sales: sales.group_by("shop").process(Running), SO_FAR.format("shop")),
+    "by key": (lambda sales: sales.group_by(record.key).process(Running), SO_FAR.format("shop")),
+    "unique": (
+        lambda sales: sales.unique("shop", within="30d").select("id"),
+        "select id from (select id, min(at) from sales group by shop)",
+    ),
+    "join": (
+        with_earlier_sales,
+        "select id, (select sum(id) from sales a where a.shop = s.shop and a.at <= s.at "
+        "and a.id < 10) from sales s",
+    ),
+}
+
+
+@pytest.mark.parametrize("kind", IN_ORDER)
+def test_steps_take_finished_rows_in_the_order_of_their_times(kind, rows, cluster):
+    shop, (steps, query) = Shop(), IN_ORDER[kind]
+    steps(shop.sales).to(f"{shop.id}.out")
+    name = f"{shop.id}.sales"
+    applied = shop.program.apply({name: rows["sales"]}, key={name: "shop"})
+    assert counted(applied[f"{shop.id}.out"]) == answer(query, rows)
+    topic = cluster.create_topic(name, partitions=3)
+    second = START + (220 if kind == "join" else 99) * HOUR  # A table has a day of history.
+    for is_first_run in (True, False):
+        sales = [sale for sale in rows["sales"] if (sale["at"] < second) == is_first_run]
+        topic.write(sales, key="shop")
+        shop.program.run(cluster, until="end")
+    assert shop.results(cluster) == answer(query, rows)

@@ -66,8 +66,7 @@ def same(
 
 
 def stock_at(movements: Rows, item: str, at: float) -> int | None:
-    own = [one for one in movements if one["item"] == item]
-    moved = [one["quantity"] for one in own if one["at"] <= max(at, own[0]["at"])]
+    moved = [one["quantity"] for one in movements if one["item"] == item and one["at"] <= at]
     return sum(moved) if moved else None
 
 

@@ -57,7 +57,7 @@ def _in_order(table: Any, count: int) -> object:
     return table
 
 
-def _has_moved_rows(given: _core.Frame, returned: _core.Frame) -> bool:
+def _has_moved(given: _core.Frame, returned: _core.Frame) -> bool:
     """Return whether a column of the results has the values of its namesake in other rows."""
     before, after = (
         dict(zip(frame.column_names, frame.__getstate__()[2], strict=True))
@@ -71,11 +71,12 @@ def _has_moved_rows(given: _core.Frame, returned: _core.Frame) -> bool:
 
 
 def _are_moved(before: list[Any], after: list[Any]) -> bool:
-    if not {*map(type, before + after)} <= {int, str, bool}:  # Lists have no hash, and NaN != NaN.
-        before, after = [*map(repr, before)], [*map(repr, after)]
-    distinct = {*before}
-    if before == after or not distinct.issuperset(after):
-        return False
+    try:
+        distinct = {*before}
+        if before == after or any(one not in distinct and one == one for one in after):  # Not NaN.
+            return False
+    except TypeError:  # Lists and dicts have no hash.
+        return _are_moved([*map(repr, before)], [*map(repr, after)])
     return len(distinct) == len(before) or Counter(before) == Counter(after)
 
 
@@ -115,7 +116,7 @@ class BatchRunner:
         count = len(frame)
         try:
             values = self._values(_in_order(self.function(self.make_table(frame)), count))
-            is_in_order = len(values) == count and not _has_moved_rows(frame, values)
+            is_in_order = len(values) == count and (count == 1 or not _has_moved(frame, values))
         except _OtherColumnsError as error:
             reason = failure(0, TypeError(*error.args))
             return Outcome(None, [], [reason._replace(row=row) for row in range(count)])
