@@ -110,7 +110,8 @@ def process_call(
         on_time=on_time if "on_time" in methods else None,
     )
     fields = state.type.fields
-    logic = "".join(code_text(one.function) + project_text(one.function) for one in methods.values())
+    functions = [method.function for method in methods.values()]
+    logic = "".join(code_text(one) + project_text(one) for one in functions)
     return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner, logic)
 
 
