@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Literal
 
 from pabal._base.real_time import since_1970
-from pabal._host.durability import sync_file
+from pabal._host.durability import sync_folder
 from pabal._protocol.records import TopicPartition
 from pabal.connect._api import ConfigError, Sink, require
 from pabal.connect._sinks.targets import Fenced, blocking, refuse_shared_table
@@ -152,15 +152,12 @@ class LakeSink(Sink, ABC):
         yield
         if (folder := self._local_folder(name)) is None:
             return
-        for path in (*folder.rglob("*"), folder, *folder.absolute().parents):
-            # Other programs may delete old files, and a parent may be another user's.
+        # Other programs may delete old files and folders, and a parent may be another user's.
+        below = (Path(at, one) for at, _, files in os.walk(folder) for one in (*files, "."))
+        for path in (*below, *folder.absolute().parents):
             with suppress(FileNotFoundError, PermissionError):
                 if path.stat().st_mtime >= began:
-                    descriptor = os.open(path, os.O_RDONLY)
-                    try:
-                        sync_file(descriptor)
-                    finally:
-                        os.close(descriptor)
+                    sync_folder(path)  # This syncs a file too.
 
     def _write_or_halve(self, name: str, records: Any) -> None:
         """Write what the table's constraints accept. Each half is committed with its offsets."""

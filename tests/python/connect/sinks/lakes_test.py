@@ -205,7 +205,7 @@ def test_a_commit_to_a_disk_is_synced(
     target: Target, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced = set()
-    monkeypatch.setattr(lakes, "sync_file", lambda file: synced.add(os.fstat(file).st_ino))
+    monkeypatch.setattr(os, "fsync", lambda file: synced.add(os.fstat(file).st_ino))
     task = target.task(mode="upsert")
     for value in ({"id": 1, "price": 1}, {"id": 1, "price": 1.5}, None):
         task.write(record(value, {"id": 1}))
