@@ -20,6 +20,7 @@ columns::ProtobufMember protobuf_field_from(py::handle field) {
     return {field.attr("name").cast<std::string>(),
             static_cast<columns::ProtobufKind>(field.attr("kind").cast<int>()),
             field.attr("is_repeated").cast<bool>(),
+            field.attr("is_group").cast<bool>(),
             field.attr("has_presence").cast<bool>(),
             field.attr("message").cast<std::size_t>(),
             field.attr("rivals").cast<std::vector<std::size_t>>(),
@@ -109,7 +110,6 @@ py::object ProtobufReader::of_item(const Field& field, const Value& value) const
         case symbol: return py::str(symbol_of(field, value));
         case timestamp:
             return has_nanoseconds(value) ? py::str(timestamp_text(value)) : utc_datetime(integer);
-        case group:
         case message:
         case entry: {
             const auto& fields = schema_.messages[field.message].fields;

@@ -28,7 +28,6 @@ WireType wire_type_of(ProtobufKind kind) {
         case float32:
         case fixed32:
         case sfixed32: return WireType::four_bytes;
-        case group: return WireType::group;
         case text:
         case bytes:
         case message:
@@ -134,7 +133,7 @@ private:
     // Returns false if the tag has another wire type, which makes it an unknown field.
     bool merge_field(const ProtobufMember& field, std::size_t place, std::uint64_t tag,
                      ProtobufValue* message, int level) {
-        const WireType type = wire_type_of(field.kind);
+        const WireType type = field.is_group ? WireType::group : wire_type_of(field.kind);
         ProtobufValue& value = message->members[place];
         if (const auto given = static_cast<WireType>(tag & 7); given != type) {
             if (given != WireType::sized || !field.is_repeated || type == WireType::group)
@@ -186,10 +185,10 @@ private:
             const ProtobufMember& inner = fields[place];
             ProtobufValue& member = value->members[place];
             if (member.members.empty()) continue;
-            if (inner.kind == ProtobufKind::entry) sort_entries(inner, &member.members);
             if (!inner.is_repeated) {
                 complete(inner, &member);
             } else {
+                if (inner.kind == ProtobufKind::entry) sort_entries(inner, &member.members);
                 for (ProtobufValue& item : member.members) complete(inner, &item);
             }
         }
@@ -267,7 +266,6 @@ struct ProtobufSpeller {
             case timestamp:
                 if (has_nanoseconds(value)) precise->insert(path);
                 return put_text(timestamp_text(value));
-            case group:
             case message:
             case entry: return put_fields(schema->messages[field.message], value);
             default:

@@ -24,8 +24,7 @@ enum class ProtobufKind : std::uint8_t {
     fixed32,
     boolean,
     text,
-    group,
-    message,
+    message = 11,  // Also a group.
     bytes,
     uint32,
     symbol,
@@ -41,6 +40,7 @@ struct ProtobufMember {
     std::string name;
     ProtobufKind kind = ProtobufKind::message;
     bool is_repeated = false;
+    bool is_group = false;            // If so, a tag ends the message, and it has no size.
     bool has_presence = false;        // If so, it is null where the data lacks it; otherwise zero.
     std::size_t message = 0;          // The index of its type, if that has fields.
     std::vector<std::size_t> rivals;  // The other fields of its oneof.

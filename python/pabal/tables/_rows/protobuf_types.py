@@ -26,6 +26,7 @@ class _Member(NamedTuple):
     number: int
     kind: int
     is_repeated: bool = False
+    is_group: bool = False
     has_presence: bool = False
     message: int = 0
     rivals: Sequence[int] = ()
@@ -98,8 +99,9 @@ def message_reader(descriptor: Any, *, lists_entries: bool = False) -> ProtobufR
         return _Member(
             field.name,
             field.number,
-            _kind_of(inner) if field.type == _MESSAGE else field.type,
+            _kind_of(inner) if inner else field.type,
             _is_repeated(field),
+            field.type == field.TYPE_GROUP,
             field.has_presence and _kind_of(field.containing_type) != _ENTRY,
             messages.index(inner) if inner else 0,
             [one.index for one in oneof.fields if one != field] if oneof else (),
@@ -113,7 +115,8 @@ def message_reader(descriptor: Any, *, lists_entries: bool = False) -> ProtobufR
 def _kind_of(message: Any) -> int:
     if message.full_name == _TIMESTAMP:
         return _TIME
-    return _ENTRY if message.GetOptions().map_entry else _MESSAGE
+    # The core relies on a key and a value, and Google's library in pure Python does not check that.
+    return _ENTRY if message.GetOptions().map_entry and len(message.fields) == 2 else _MESSAGE
 
 
 def _is_repeated(field: Any) -> bool:

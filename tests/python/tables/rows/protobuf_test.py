@@ -206,6 +206,19 @@ def test_groups_unknown_fields_and_both_forms_of_lists():
     }
 
 
+def test_a_timestamp_that_an_edition_writes_as_a_group():
+    file = new_file("editions")
+    file.edition = descriptor_pb2.EDITION_2023
+    file.options.features.message_encoding = descriptor_pb2.FeatureSet.DELIMITED
+    file.message_type.add(name="M").field.add(
+        name="m", number=1, type=Field.TYPE_MESSAGE, type_name=TIMESTAMP
+    )
+    message = class_in(file, "M")(m={"seconds": 60})
+    assert message_reader(message.DESCRIPTOR).of_value(message.SerializeToString()) == {
+        "m": datetime.fromtimestamp(60, timezone.utc)
+    }
+
+
 def test_a_small_message_cannot_fill_the_memory_or_the_stack():
     with pytest.raises(ValueError, match="nested too deeply"):
         message_reader(one_field(type=Field.TYPE_BOOL).DESCRIPTOR).of_value(b"\x13" * 100_000)
