@@ -18,7 +18,7 @@ from numbers import Real
 from typing import Any, NamedTuple
 
 from pabal._base.libraries import library
-from pabal._client.serializing.frame_values import is_missing, python_value
+from pabal._client.serializing.frame_values import is_instance, is_missing, python_value
 from pabal.registry._schemas.avro_bytes import varint
 
 __all__ = ["AvroWriter", "inlined"]
@@ -89,7 +89,8 @@ class AvroWriter:
                 write = _of_bytes(kind, schema.get("size"))
             case _:
                 write = _SCALARS[kind]
-        convert = self._avro.write.LOGICAL_WRITERS.get(f"{kind}-{schema.get('logicalType')}")
+        converters = _CONVERTERS | self._avro.write.LOGICAL_WRITERS
+        convert = converters.get(f"{kind}-{schema.get('logicalType')}")
         return _of_logical(schema, convert, write) if convert else write
 
     def _of_record(self, schema: Any) -> _Write:
@@ -101,7 +102,9 @@ class AvroWriter:
             if not hasattr(value, "keys"):
                 raise _misfit(value, "record")
             record = dict(value)
-            record.pop("-type", None)  # With this, fastavro's users name the branch of a union.
+            # With this key, fastavro's users name the branch of a union.
+            if record.pop("-type", schema["name"]) != schema["name"]:
+                raise _misfit(value, schema["name"])
             for field in optional:
                 if field["name"] not in record:
                     record[field["name"]] = _default(field["default"], field["type"], self._named)
@@ -266,6 +269,15 @@ def _of_logical(schema: Mapping[str, Any], convert: Any, write_plain: _Write) ->
     return write
 
 
+def _nanoseconds(value: Any, _schema: Any) -> Any:
+    is_exact = is_instance(value, "numpy", "datetime64") and value.dtype == "datetime64[ns]"
+    return value.item() if is_exact else value
+
+
+# fastavro does not know these logical types.
+_CONVERTERS = dict.fromkeys(("long-timestamp-nanos", "long-local-timestamp-nanos"), _nanoseconds)
+
+
 def _of_enum(symbols: list[str]) -> _Write:
     indexes = {symbol: varint(index) for index, symbol in enumerate(symbols)}
 
@@ -279,7 +291,7 @@ def _of_enum(symbols: list[str]) -> _Write:
 
 def _of_bytes(kind: str, size: int | None) -> _Write:
     def write(value: Any) -> bytes:
-        if isinstance(value, (bytes, bytearray, memoryview)):
+        if isinstance(value, (bytes, bytearray, memoryview)) or _has_bytes(value):
             data = bytes(value)
             if kind == "bytes":
                 return _long(len(data)) + data
@@ -288,6 +300,13 @@ def _of_bytes(kind: str, size: int | None) -> _Write:
         raise _misfit(value, kind)
 
     return write
+
+
+def _has_bytes(value: Any) -> bool:
+    """Return whether a value is an array of bytes, such as NumPy's."""
+    with suppress(TypeError, ValueError):
+        return memoryview(value).format == "B" and isinstance(value, Collection)
+    return False
 
 
 def _of_integer(kind: str, limit: int) -> _Write:

@@ -1,9 +1,11 @@
 """`AvroSerializer` writes the same bytes as fastavro, and names the place of a misfit."""
 
 import io
+from array import array
 from random import Random
 
 import fastavro
+import numpy as np
 import pytest
 
 from pabal.schemas import AvroSerializer
@@ -45,3 +47,29 @@ def test_a_misfit_is_named(line, message):
     with pytest.raises(ValueError, match="lines") as raised:
         AvroSerializer(record("Order", lines=lines))({"lines": [line]})
     assert str(raised.value) == message
+
+
+@pytest.mark.parametrize("data", [np.array([1, 2], "u1"), array("B", [1, 2]), memoryview(b"\1\2")])
+def test_a_buffer_of_bytes_is_bytes(data):
+    assert AvroSerializer(record("Row", data="bytes"))({"data": data}) == b"\4\1\2"
+
+
+@pytest.mark.parametrize("value", [np.array([1, 2]), np.datetime64(1, "s"), np.uint8(1), [1], 2])
+def test_other_values_are_not_bytes(value):
+    with pytest.raises(ValueError, match="does not fit the Avro type bytes"):
+        AvroSerializer(record("Row", data="bytes"))({"data": value})
+
+
+@pytest.mark.parametrize("name", ["timestamp-nanos", "local-timestamp-nanos"])
+def test_the_nanoseconds_of_numpy(name):
+    serializer = AvroSerializer({"type": "long", "logicalType": name})
+    assert serializer(np.datetime64(7, "ns")) == serializer(7)
+    with pytest.raises(ValueError, match="does not fit"):
+        serializer(np.datetime64("NaT", "ns"))
+
+
+def test_a_record_that_names_another_type_is_refused():
+    serializer = AvroSerializer(["null", record("shop.Order", id="long")])
+    assert serializer({"-type": "shop.Order", "id": 1}) == serializer({"id": 1})
+    with pytest.raises(ValueError, match=r"does not fit the Avro type shop\.Order"):
+        serializer({"-type": "shop.Refund", "id": 1})
