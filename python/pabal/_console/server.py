@@ -39,6 +39,9 @@ _HEADERS = {
     "Referrer-Policy": "no-referrer",
 }
 _CODE_SECONDS = 120.0  # Enough for a browser to start, and over before a saved notebook is shared.
+_NOT_LOGGED_IN = (
+    "open the whole address that the console printed, with its token, or call open() for a new link"
+)
 
 _log = logging.getLogger("pabal.console")
 
@@ -121,7 +124,7 @@ class Server:
         if not hmac.compare_digest(
             given.encode(errors="replace"), f"Bearer {self._token}".encode()
         ):
-            raise HttpError(403, "open the whole address that the console printed, with its token")
+            raise HttpError(403, _NOT_LOGGED_IN)
         return request.json()
 
 

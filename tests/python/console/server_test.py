@@ -87,6 +87,8 @@ def test_a_link_that_nobody_has_followed_expires(cluster, monkeypatch):
     status, text, _ = ask(console, "/token", {"code": opened[0].partition("#code=")[2]})
     assert status == 403
     assert "open()" in json.loads(text)["message"]
+    status, text, _ = ask(console, "/page", PAGE)  # The page's next request.
+    assert (status, "open()" in text) == (403, True)
 
 
 def test_another_site_may_link_to_the_start_page_and_nothing_else(cluster):
