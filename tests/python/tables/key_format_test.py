@@ -232,6 +232,28 @@ def test_latest_takes_no_chance_fit_for_growth(wide, partitions):
         wide.read(latest=True)
 
 
+@pytest.mark.parametrize(("before", "after"), [(1, 2), (2, 4), (3, 4), (4, 12)])
+@pytest.mark.parametrize("partitioner", ["java", "librdkafka"])
+def test_latest_takes_a_few_corrections_after_growth(cluster, before, after, partitioner):
+    topic = cluster.create_topic("stock", before, config={"retention.ms": -1}, replace=True)
+    rows = [{"id": key, "day": f"2020-01-0{1 + key % 3}"} for key in range(300)]
+    topic.write(rows, key="id", time="day", partitioner=partitioner)
+    topic.add_partitions(after)
+    for row in rows[:5]:
+        row["is_corrected"] = True
+        topic.write(row, key="id", time="day", partitioner=partitioner)
+        assert sorted(topic.read(latest=True).values, key=lambda one: one["id"]) == rows
+
+
+@pytest.mark.parametrize("step", [1, 2, 3])
+def test_keys_in_their_places_confirm_no_growth(wide, step):
+    wide.write([{"id": key, "at": 1} for key in range(300)], key="id", time="at")
+    stray = (wide.partition_for(7) + step) % wide.partitions
+    wide.write({"id": 7, "at": 1}, key="id", time="at", partition=stray)
+    with pytest.raises(PabalError, match="current row of 1 key"):
+        wide.read(latest=True)
+
+
 def test_latest_follows_the_growth_of_a_topic_with_one_key(topic):
     for count in (2, 3, 4):
         topic.write({"id": 1, "count": count}, key="id")

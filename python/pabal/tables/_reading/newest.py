@@ -72,19 +72,25 @@ def newest_records(read: Read, decoder: RowDecoder, unwrap: Unwrapper) -> _core.
 
 
 def current_offsets(
-    newest: _core.NewestRecords, decoder: RowDecoder, partition_count: Callable[[], int]
+    newest: _core.NewestRecords,
+    decoder: RowDecoder,
+    partition_count: Callable[[], int],
+    oldest: Callable[[int], Iterable[Record]],
 ) -> _core.OffsetSet:
-    """Return the offsets of the current rows, or raise if nothing orders two versions of one."""
+    """Return the offsets of the current rows, or raise if nothing orders two versions of one.
+
+    ``oldest`` returns about so many records from the starts of the partitions.
+    """
     places = newest.spread_keys(_SAMPLE_COUNT)
-    if places and (growth := growth_in(places, partition_count())):
-        if not growth.is_certain:  # A few keys fit by chance, so their times have to agree.
-            _without_ties(newest, decoder)
+    if places and (growth := growth_in(places, count := partition_count())):
         overlap = _STALE_MS if growth.is_certain else 2**62
-        newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
-    return _without_ties(newest, decoder)
-
-
-def _without_ties(newest: _core.NewestRecords, decoder: RowDecoder) -> _core.OffsetSet:
+        # A few keys fit by chance. Unless their times agree, other keys have to show the growth.
+        if not growth.is_certain and newest.result()[1]:
+            others = [(one.key, one.partition) for one in oldest(_SAMPLE_COUNT) if one.key]
+            shown = growth_in(places, count, others)
+            growth = shown if shown and shown.is_certain else None
+        if growth:
+            newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
     offsets, ties = newest.result()
     if ties:
         first, first_offset, second, second_offset = ties[0]

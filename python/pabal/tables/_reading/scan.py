@@ -278,7 +278,7 @@ class Scan:
 
         unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
         newest = newest_records(read, decoder, unwrap)
-        offsets = current_offsets(newest, decoder, self._partition_count)
+        offsets = current_offsets(newest, decoder, self._partition_count, self._oldest)
         if unwrap.has_kept_marks:
             with closing(self._pass(Sieve(), offsets)) as current:
                 refuse_marked(current, decoder)
@@ -287,6 +287,10 @@ class Scan:
             self._restore_values(newest.histories(offsets), decoder)
             log_altered_columns(self.topic, newest.column_lists(), self._used_columns())
         return offsets
+
+    def _oldest(self, count: int) -> Iterator[Record]:
+        starts = {at: span[: count // len(self.ranges) + 1] for at, span in self.ranges.items()}
+        return chain.from_iterable(self.within(starts)._pass(Sieve(), None))
 
     def _partition_count(self) -> int:
         return len(topics.describe(self._admin().within(self._timeout), self.topic).partitions)

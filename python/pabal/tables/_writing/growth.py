@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from pabal._client.producing.partitioners import partitions_for
@@ -23,8 +24,12 @@ class Growth(NamedTuple):
     is_certain: bool  # Chance is unlikely to give such a fit.
 
 
-def growth_in(places: list[_Place], partition_count: int) -> Growth | None:
+def growth_in(
+    places: list[_Place], partition_count: int, others: Sequence[_Place] = ()
+) -> Growth | None:
     """Return the simplest growth up to this number of partitions that explains all places.
+
+    It has to explain the ``others`` too, but only those in an earlier place make it more certain.
 
     Examples
     --------
@@ -33,12 +38,14 @@ def growth_in(places: list[_Place], partition_count: int) -> Growth | None:
     >>> growth_in(places, 6)
     Growth(partitioner='java', partition_counts=[3, 4], is_certain=True)
     """
-    fits = [(name, _counts(name, places, partition_count)) for name in HASHES]
+    fits = [(name, _counts(name, [*places, *others], partition_count)) for name in HASHES]
     name, counts = min(fits, key=lambda fit: len(fit[1]) or _MOST_SIZES + 1)
     if not counts:
         return None
+    homes = partitions_for([key for key, _ in others], counts[-1], partitioner=name)
+    earlier = (place for place, home in zip(others, homes, strict=True) if place[1] != home)
     # How many of the choices that were tried would fit keys that lie anywhere.
-    chance = (1 - (1 - 1 / counts[-1]) ** len(counts)) ** len(set(places))
+    chance = (1 - (1 - 1 / counts[-1]) ** len(counts)) ** len({*places, *earlier})
     chance *= len(HASHES) * partition_count ** len(counts)
     return Growth(name, counts, chance < _MOST_CHANCE)
 
