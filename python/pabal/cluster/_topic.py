@@ -359,7 +359,7 @@ class Topic(TopicHandle):
         time_field = None if isinstance(time, date) else time
         schemas = self._schemas(key=key_serializer, value=value_serializer)
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, schemas)
-        key_format = cache(partial(self._key_format, described))
+        key_format = recipe.key_format = cache(partial(self._key_format, described))
         if (key is not None or keys is not None) and recipe.key_serializer is None:
             recipe.follow(key_format())
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}

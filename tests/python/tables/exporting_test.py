@@ -117,6 +117,29 @@ def test_a_topics_frame_can_get_other_keys_and_times(topic, wide):
     assert records_of(wide.read()) == [(1800_000, "x", row.value), (row.timestamp, "2", row.value)]
 
 
+@pytest.mark.parametrize(("key", "spelling"), [(7, "long"), ("ann", "json"), ({"id": 7}, "json")])
+def test_a_topics_frame_is_written_back_with_the_same_keys(topic, key, spelling):
+    topic.write([{"cups": 2}], keys=[key], key_serializer=spelling)
+    topic.write(topic.to_polars(key_deserializer=spelling).with_columns(cups=3))
+    old, new = topic.read(key_deserializer="bytes").keys
+    assert new == old
+
+
+@pytest.mark.parametrize(
+    "own",
+    [
+        pl.lit("2020-01").alias("partition"),
+        pl.col("partition").cast(pl.Int64),
+        pl.col("offset") / 2,
+        pl.col("timestamp").dt.replace_time_zone(None),
+    ],
+)
+def test_own_columns_with_the_names_of_metadata_are_not_dropped(topic, wide, own):
+    topic.write([{"cups": 2}], keys=["ann"])
+    with pytest.raises(ValueError, match='value_serializer="json"'):
+        wide.write(topic.to_polars().with_columns(own))
+
+
 def test_a_topics_frame_is_written_in_the_schema_of_its_target(cluster, topic, wide):
     schema = {"type": "record", "name": "Order", "fields": [{"name": "cups", "type": "long"}]}
     topic.write([{"cups": 2}], keys=["ann"])

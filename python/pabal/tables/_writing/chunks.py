@@ -97,6 +97,7 @@ class Recipe:
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
         self.key_serializer = self.key_serializer or self.schemas.serializer("key")
         self.value_serializer = self.value_serializer or self.schemas.serializer("value")
+        self.key_format: Callable[[], KeyFormat] = KeyFormat  # Looks up that of the topic.
         self.spelling: Spelling | None = None  # See `follow`.
         self.has_numeric_times = False  # The time's field has had a number.
         self.key_fields: list[str] = []
