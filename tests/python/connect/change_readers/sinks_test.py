@@ -231,8 +231,9 @@ def test_tables_that_share_a_topic_need_a_chosen_key(copy):
     keys = [json_key(number, "int32", f"shard{number % 2}") for number in range(60)]
     copy.send("orders", [change(key, number, "new")[0] for number, key in enumerate(keys)])
     assert "different schemas: shard0 and shard1" in copy.run()
-    assert copy.run(key=["id"]) == ""
-    assert copy.target.ids("orders") == list(range(60))
+    if copy.target.kind not in LAKES:  # They have no setting for the key.
+        assert copy.run(key=["id"]) == ""
+        assert copy.target.ids("orders") == list(range(60))
 
 
 @pytest.mark.parametrize("kind", ["delta"])
