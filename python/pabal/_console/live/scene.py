@@ -24,7 +24,7 @@ from pabal._partitioning.replica_picture import Brokers
 from pabal._partitioning.topic_picture import assignments
 from pabal._protocol.descriptions import TopicDescription
 
-__all__ = ["GroupState", "Scene", "SceneReader", "TopicGoneError"]
+__all__ = ["GroupState", "Scene", "SceneReader", "TopicGoneError", "last_seen"]
 
 _ANSWER_SECONDS = 2.0
 _MIN_IN_SYNC, _POLICY = "min.insync.replicas", "cleanup.policy"
@@ -99,6 +99,23 @@ class Scene:
         return range(start, max(log.end or 0 for log in logs))[-NEWEST_OFFSETS:]
 
 
+def last_seen(old: Replica, new: Replica) -> Replica:
+    """Return what is known of a replica after a further reading.
+
+    Examples
+    --------
+    >>> old = Replica(1, False, False, start=0, end=1, timestamps={0: 1000})
+    >>> last_seen(old, replace(old, timestamps={})).timestamps
+    {0: 1000}
+    """
+    if new.end is None:
+        return old
+    # A log that is cut between the readings of its end and of its records shows that only later.
+    shown = range(new.end)[-NEWEST_OFFSETS:]
+    earlier = {offset: time for offset, time in old.timestamps.items() if offset in shown}
+    return replace(new, timestamps=earlier | new.timestamps)
+
+
 class SceneReader:
     """Keeps the connections and what was last known. One thread uses it."""
 
@@ -135,7 +152,7 @@ class SceneReader:
         filling = self._filling(client, lanes)
         replicas = {(one.broker, lane.partition): one for lane in lanes for one in lane.replicas}
         self._last_seen = {
-            at: self._last_seen.get(at, replica) if replica.end is None else replica
+            at: last_seen(self._last_seen.get(at, replica), replica)
             for at, replica in replicas.items()
         }
         brokers = {
