@@ -11,7 +11,7 @@ from system.upgrade.application.stored import ARCHIVES, name_of
 
 # A test of what the formats in between have changed asks for them, by parametrizing `unpacked`.
 OLDEST_AND_NEWEST = [
-    pytest.param(path, marks=pytest.mark.exhaustive if path in ARCHIVES[1:-1] else ())
+    pytest.param(path, marks=pytest.mark.exhaustive if path in ARCHIVES[1:-2] else ())
     for path in ARCHIVES
 ]
 

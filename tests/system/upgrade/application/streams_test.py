@@ -121,11 +121,12 @@ def restored_count(running: pabal.streams.Running) -> int:
 
 
 @pytest.mark.parametrize(
-    ("unpacked", "origin"),
+    ("unpacked", "origin", "grace"),
     [
         pytest.param(
             path,
             origin,
+            0 if name_of(path) >= "format_9" else None,
             id=f"{name_of(path)}-{origin}",
             marks=pytest.mark.exhaustive if origin == "changelogs" and path != ARCHIVES[0] else (),
         )
@@ -134,10 +135,10 @@ def restored_count(running: pabal.streams.Running) -> int:
     ],
     indirect=["unpacked"],
 )
-def test_a_program_goes_on_with_its_state(origin: str) -> None:
+def test_a_program_goes_on_with_its_state(origin: str, grace: int | None) -> None:
     if origin == "changelogs":
         shutil.rmtree("state")
-    shop = program(grace=None)
+    shop = program(grace)
     with opened() as cluster:
         topics = set(cluster.topics())
         send(cluster, NEW)
