@@ -15,6 +15,7 @@ CONFIG = {
     "transaction.state.log.num.partitions": 1,
     "group.share.delivery.count.limit": 3,
     "quota.window.num": 2,
+    "pabal.metrics.max.group.offsets": 1000,  # With ACLs, only this lets metrics name groups.
 }
 
 
