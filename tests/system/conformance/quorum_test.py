@@ -540,7 +540,7 @@ def test_a_controller_stays_unregistered_only_while_it_is_down(
     def unregister() -> None:
         eventually(lambda: all(registered_controllers(nodes, at) == {0, 1} for at in nodes.running))
         with Wire(nodes.broker_ports[0]) as wire:
-            assert wire.ask("unregister_controller", 0, controller_id=1)["error_code"] == 0
+            assert wire.ask("unregister_controller", 0, controller_id=1)["error_code"] == "none"
 
     unregister()
     eventually(lambda: registered_controllers(nodes, 0) == {0, 1})

@@ -9,14 +9,12 @@ from support.wire import Wire
 from system.upgrade.listing import listing, opened
 
 FORMAT_1 = Path(__file__).parent / "format_1"
-UNSUPPORTED_VERSION = 35
-CONTROLLER_ID_NOT_REGISTERED = 136
 
 
 def test_raising_metadata_version_enables_the_requests_of_kafka_4_4(tmp_path: Path) -> None:
     unpack(FORMAT_1 / "single-killed.tar.xz", tmp_path)
     directory = tmp_path / "single-killed"
-    for level, error in ((30, UNSUPPORTED_VERSION), (33, CONTROLLER_ID_NOT_REGISTERED)):
+    for level, error in ((30, "unsupported_version"), (33, "controller_id_not_registered")):
         with opened(directory) as cluster, cluster.admin() as admin:
             assert admin.describe_features().finalized["metadata.version"] == level
             assert listing(cluster) == (FORMAT_1 / "expected.txt").read_text(encoding="utf-8")

@@ -261,6 +261,12 @@ def groups(wire: Wire) -> Iterator[tuple[str, Plain]]:
             )
 
 
+def _commit_at(wire: Wire, version: int, epoch: int, **fields: Plain) -> Plain:
+    return settled(
+        wire, "txn_offset_commit", version, generation_id_or_member_epoch=epoch, **fields
+    )
+
+
 @script
 def transactional_offsets(wire: Wire) -> Iterator[tuple[str, Plain]]:
     ids = create(wire, "within-a")
@@ -277,10 +283,8 @@ def transactional_offsets(wire: Wire) -> Iterator[tuple[str, Plain]]:
         producer = {"transactional_id": name}
         producer |= settled(wire, "init_producer_id", 5, **producer, transaction_timeout=60_000)
         member = {"group_id": name, "member_id": "member"}
-        commit = partial(
-            settled, wire, "txn_offset_commit", version, **producer, **member, topics=topics
-        )
-        yield f"v{version} unknown group", commit(generation_id=1)
+        commit = partial(_commit_at, wire, version, **producer, **member, topics=topics)
+        yield f"v{version} unknown group", commit(1)
         epoch = settled(
             wire,
             "consumer_group_heartbeat",
@@ -290,10 +294,10 @@ def transactional_offsets(wire: Wire) -> Iterator[tuple[str, Plain]]:
             subscribed_topic_names=["within-a"],
             topic_partitions=[],
         )["member_epoch"]
-        yield f"v{version} unknown member", commit(generation_id=epoch, member_id="stranger")
-        yield f"v{version} earlier epoch", commit(generation_id=0)
-        yield f"v{version} later epoch", commit(generation_id=epoch + 1)
-        yield f"v{version} current epoch", commit(generation_id=epoch)
+        yield f"v{version} unknown member", commit(epoch, member_id="stranger")
+        yield f"v{version} earlier epoch", commit(0)
+        yield f"v{version} later epoch", commit(epoch + 1)
+        yield f"v{version} current epoch", commit(epoch)
         wire.ask("end_txn", 5, **producer, committed=True)
         wanted = [{"name": "within-a", "partition_indexes": [0]}]
         fetched = settled(
