@@ -143,11 +143,17 @@ def test_the_readme_quotes_the_measured_figures() -> None:
         return set(re.findall(rf"\d[\d.]*(?: to [\d.]+)? {unit}\b", " ".join(text.split())))
 
     readme = prose(ROOT / "README.md")
-    headline = read_page("reference/performance").split("\n\n")[1]
-    cost, latency = map(float, re.findall(r"([\d.]+) times", headline))
+    page = read_page("reference/performance")
+
+    def ratios(row: str) -> list[float]:
+        line = re.findall(rf"^\| {row} \|.*", page, re.MULTILINE)[0]
+        return list(map(float, re.findall(r"\*\*([\d.]+)\*\*", line)))
+
+    _, cost = ratios("Java producer, neither syncs")
+    rate, _ = ratios("Java producer(?:, defaults)?")
     assert figures(readme, "times") == {f"{cost:.1f} times"}
-    assert "latency is about half" in readme and 0.4 < latency < 0.6
-    start = re.findall(r"^\| start until.*", read_page("reference/performance"), re.MULTILINE)
+    assert "three quarters of Kafka's" in readme and 0.7 < rate < 0.8
+    start = re.findall(r"^\| start until.*", page, re.MULTILINE)
     assert figures(readme, "m?s") == figures(start[0], "m?s")
 
 
