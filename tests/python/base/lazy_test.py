@@ -15,7 +15,8 @@ def imported_by(program, after="pass"):
     lines = ["import sys", after, "before = {*sys.modules}", program]
     code = "; ".join([*lines, "print(*{*sys.modules} - before)"])
     names = subprocess.check_output([sys.executable, "-c", code], text=True).split()
-    return {name for name in names if name.partition(".")[0] not in sys.stdlib_module_names}
+    standard = {*sys.stdlib_module_names, "_missing_stdlib_info"}  # Python 3.15 does not list it.
+    return {name for name in names if name.partition(".")[0] not in standard}
 
 
 def test_importing_the_package_loads_only_its_loader():
