@@ -9,6 +9,7 @@ exits in the middle of its last round. The seed chooses the calls, but not how t
 from __future__ import annotations
 
 import argparse
+import asyncio
 import faulthandler
 import itertools
 import logging
@@ -96,7 +97,7 @@ class Round:
         while not self._is_over:
             try:
                 self._step(dice)
-            except Exception as error:
+            except (Exception, asyncio.CancelledError) as error:
                 self._outcomes[f"{type(error).__name__}: {str(error)[:50]}"] += 1
             if next(self._call_count) >= CALLS_PER_ROUND:
                 self._has_enough_calls.set()
