@@ -59,8 +59,11 @@ void ExpiredMembers::heard(const std::string& group, const std::string& member,
     const auto known = std::ranges::find_if(
         clients, [&](const Client& client) { return is_same(client.connection, connection); });
     Client& client = known == clients.end() ? clients.emplace_back() : *known;
+    // librdkafka may repeat a heartbeat after it has left.
+    if (client.has_left && client.member == member && !groups_->has_member(group, member)) return;
     client.connection = connection;
     client.member = member;
+    client.has_left = false;
     client.is_spared = true;
     client.has_seen_timeout = false;
     client.heard_at = clock_->now();
@@ -74,7 +77,7 @@ void ExpiredMembers::left(const std::string& group, const Connection& connection
     const auto found = clients_.find(group);
     if (found == clients_.end()) return;
     for (Client& client : found->second)
-        if (is_same(client.connection, connection)) client.connection.reset();
+        if (is_same(client.connection, connection)) client.has_left = true;
 }
 
 void ExpiredMembers::note_timeouts() {
@@ -105,7 +108,7 @@ group::AbsentMembers ExpiredMembers::absent() const {
     group::AbsentMembers by_group;
     for (const auto& [group, clients] : clients_) {
         for (const Client& client : clients) {
-            if (!client.is_spared || client.connection.expired() ||
+            if (!client.is_spared || client.has_left || client.connection.expired() ||
                 groups_->has_member(group, client.member))
                 continue;
             auto& unread_by_all = by_group.try_emplace(group, client.unread_topics).first->second;

@@ -242,6 +242,29 @@ def test_a_consumer_that_has_unsubscribed_keeps_nothing(cluster, protocol):
         assert stored(cluster) == {}
 
 
+def test_a_heartbeat_that_is_repeated_after_leaving_keeps_nothing(cluster):
+    cluster.group("tills").reset("orders", to="earliest")
+    with connect(cluster) as wire:
+        member = join(wire, "orders")
+        settled(wire, "sync_group", 0, **member)
+        wire.ask("leave_group", 0, group_id="tills", member_id=member["member_id"])
+        wire.ask("heartbeat", 0, **member)
+        cluster.clock.advance(days=8)
+        assert stored(cluster) == {}
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_consumer_that_has_subscribed_again_keeps_its_offsets(cluster, protocol):
+    with closing(idle_member(cluster, protocol)) as consumer:
+        consumer.unsubscribe()
+        eventually(lambda: consumer.poll(0) or not cluster.group("tills").members)
+        consumer.subscribe(["orders"])
+        cluster.topic("orders").write(["rice"])
+        consumer.commit(consumer.poll(PATIENCE), asynchronous=False)
+        cluster.clock.advance(days=8)
+        assert stored(cluster) == {"orders": 2}
+
+
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_a_killed_consumer_keeps_nothing(cluster, protocol):
     cluster.topic("orders").write(["tea"])
