@@ -14,7 +14,8 @@
 namespace pabal::log {
 namespace {
 
-constexpr std::uint64_t largest_step = 1 << 20;
+// The commit that extends the file waits for a whole step.
+constexpr std::uint64_t largest_step = 256 << 10;
 constexpr std::uint64_t largest_frame = 16 << 20;
 constexpr std::size_t checksum_position = 8;
 constexpr std::size_t checked_position = 12;  // The checksum covers everything from here on.
