@@ -72,9 +72,10 @@ def is_map(field):
 def random_item(random, field, depth):
     if field.message_type and field.message_type.name == "Timestamp":
         nanos = random.choice([0, 5000, 999_999_000, 7])
-        return {"seconds": random.randrange(-(2**32), 2**32), "nanos": nanos}
+        kind = message_factory.GetMessageClass(field.message_type)
+        return kind(seconds=random.randrange(-(2**32), 2**32), nanos=nanos)
     if field.message_type:
-        return random_fields(random, field.message_type, depth + 1)
+        return random_message(random, field.message_type, depth + 1)
     if field.type == Field.TYPE_BYTES:
         return random.randbytes(random.randrange(4))
     choices = {
@@ -91,7 +92,7 @@ def random_item(random, field, depth):
     return random.choice(choices[field.cpp_type])
 
 
-def random_fields(random, descriptor, depth=0):
+def random_message(random, descriptor, depth=0):
     fields = {}
     for field in descriptor.fields:
         count = range(random.randrange(4))
@@ -106,7 +107,7 @@ def random_fields(random, descriptor, depth=0):
             fields[field.name] = [random_item(random, field, depth) for _ in count]
         else:
             fields[field.name] = random_item(random, field, depth)
-    return fields
+    return message_factory.GetMessageClass(descriptor)(**fields)
 
 
 def expected(message, lists_entries=False):
@@ -138,7 +139,7 @@ def test_random_messages_and_their_damaged_copies():
         kind = random_class(random := Random(seed))
         reader = message_reader(kind.DESCRIPTOR)
         # Messages that follow each other are merged.
-        parts = [kind(**random_fields(random, kind.DESCRIPTOR)) for _ in range(seed % 3 + 1)]
+        parts = [random_message(random, kind.DESCRIPTOR) for _ in range(seed % 3 + 1)]
         data = b"".join(part.SerializeToString(deterministic=True) for part in parts)
         message = kind.FromString(data)
         assert repr(reader.of_value(data)) == repr(expected(message)), f"seed {seed}"
@@ -159,7 +160,7 @@ def test_random_messages_and_their_damaged_copies():
 @pytest.mark.parametrize("seed", range(SEED, SEED + 4))
 def test_rows_and_frames_of_a_topic(cluster, topic, seed):
     kind = random_class(random := Random(seed), is_recursive=False)
-    messages = [kind(**random_fields(random, kind.DESCRIPTOR)) for _ in range(20)]
+    messages = [random_message(random, kind.DESCRIPTOR) for _ in range(20)]
     url = cluster.registry().url
     serializer = ProtobufSerializer(kind, registry=url)
     keys = [*messages[:10], *[None] * 10]
