@@ -34,7 +34,8 @@ io::Task<wire::JoinGroupResponse> handle_join_group(Context* context, RequestCon
         joiner.client_host = "/" + request->peer->host;
         joiner.member_id_required = version >= 4;
         joiner.may_skip_assignment = version >= 9;
-        context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+        context->groups.member_heard(message.group_id, message.member_id, /*is_joining=*/true,
+                                     request->peer->lifetime);
         response = co_await context->groups.join(std::move(message), std::move(joiner));
     }
     if (version < 7 && !response.protocol_name) response.protocol_name = "";

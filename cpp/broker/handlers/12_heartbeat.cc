@@ -19,7 +19,8 @@ io::Task<wire::HeartbeatResponse> handle_heartbeat(Context* context, RequestCont
         response.error_code = ErrorCode::invalid_group_id;
         co_return response;
     }
-    context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+    context->groups.member_heard(message.group_id, message.member_id, /*is_joining=*/false,
+                                 request->peer->lifetime);
     const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();
     io::Gate** delayed = may_wait && !request->released ? &request->delayed : nullptr;
     response = co_await context->groups.heartbeat(std::move(message), delayed);

@@ -17,7 +17,8 @@ io::Task<wire::SyncGroupResponse> handle_sync_group(Context* context, RequestCon
     } else if (message.group_id.empty()) {
         response.error_code = ErrorCode::invalid_group_id;
     } else {
-        context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+        context->groups.member_heard(message.group_id, message.member_id, /*is_joining=*/false,
+                                     request->peer->lifetime);
         response = co_await context->groups.sync(std::move(message));
     }
     co_return response;

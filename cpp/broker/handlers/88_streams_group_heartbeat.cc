@@ -80,7 +80,9 @@ io::Task<wire::StreamsGroupHeartbeatResponse> handle_streams_group_heartbeat(
     if (message.member_epoch < group::join_epoch) {
         context->groups.member_left(message.group_id, request->peer->lifetime);
     } else {
-        context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+        context->groups.member_heard(message.group_id, message.member_id,
+                                     message.member_epoch == group::join_epoch,
+                                     request->peer->lifetime);
     }
     group::Caller caller = request->caller();
     Result<group::StreamsReply> reply =

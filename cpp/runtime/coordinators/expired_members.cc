@@ -52,7 +52,7 @@ bool ExpiredMembers::endangers_awaited(WallTime then) const {
     });
 }
 
-void ExpiredMembers::heard(const std::string& group, const std::string& member,
+void ExpiredMembers::heard(const std::string& group, const std::string& member, bool is_joining,
                            const Connection& connection) {
     if (!hold_.has_effect()) return;
     std::vector<Client>& clients = clients_[group];
@@ -60,7 +60,7 @@ void ExpiredMembers::heard(const std::string& group, const std::string& member,
         clients, [&](const Client& client) { return is_same(client.connection, connection); });
     Client& client = known == clients.end() ? clients.emplace_back() : *known;
     // librdkafka may repeat a heartbeat after it has left.
-    if (client.has_left && client.member == member && !groups_->has_member(group, member)) return;
+    if (client.has_left && !is_joining && !groups_->has_member(group, member)) return;
     client.connection = connection;
     client.member = member;
     client.has_left = false;

@@ -36,7 +36,8 @@ public:
     // Returns whether the checks right after that time may expire the offsets of an awaited group.
     bool endangers_awaited(WallTime then) const;
     // To be called for each request with which a client joins a group or stays in it.
-    void heard(const std::string& group, const std::string& member, const Connection& connection);
+    void heard(const std::string& group, const std::string& member, bool is_joining,
+               const Connection& connection);
     void left(const std::string& group, const Connection& connection);
     // To be called before the groups handle the timeouts that are due.
     void note_timeouts();

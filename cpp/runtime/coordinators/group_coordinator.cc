@@ -358,9 +358,9 @@ void GroupCoordinator::end_calls(const std::string& group, ErrorCode error) {
 // --- the connections of members
 
 void GroupCoordinator::member_heard(const std::string& group, const std::string& member,
-                                    const ExpiredMembers::Connection& connection) {
+                                    bool is_joining, const ExpiredMembers::Connection& connection) {
     if (const ActivePointer active = find(group))
-        active->expired_members.heard(group, member, connection);
+        active->expired_members.heard(group, member, is_joining, connection);
 }
 
 void GroupCoordinator::member_left(const std::string& group,

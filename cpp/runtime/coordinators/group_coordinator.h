@@ -65,7 +65,7 @@ public:
     io::Task<wire::ConsumerGroupHeartbeatResponse> consumer_heartbeat(
         wire::ConsumerGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed);
     // A client is about to join a group or stay in it, or to leave it. See ExpiredMembers.
-    void member_heard(const std::string& group, const std::string& member,
+    void member_heard(const std::string& group, const std::string& member, bool is_joining,
                       const ExpiredMembers::Connection& connection);
     void member_left(const std::string& group, const ExpiredMembers::Connection& connection);
     // A client has closed the connection of this heartbeat. Removes the member unless it reconnects

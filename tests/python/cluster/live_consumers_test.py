@@ -253,16 +253,16 @@ def test_a_heartbeat_that_is_repeated_after_leaving_keeps_nothing(cluster):
         assert stored(cluster) == {}
 
 
-@pytest.mark.parametrize("protocol", ["classic", "consumer"])
-def test_a_consumer_that_has_subscribed_again_keeps_its_offsets(cluster, protocol):
-    with closing(idle_member(cluster, protocol)) as consumer:
-        consumer.unsubscribe()
-        eventually(lambda: consumer.poll(0) or not cluster.group("tills").members)
-        consumer.subscribe(["orders"])
-        cluster.topic("orders").write(["rice"])
-        consumer.commit(consumer.poll(PATIENCE), asynchronous=False)
+def test_a_member_that_has_joined_again_with_its_id_keeps_its_offsets(cluster):
+    cluster.group("tills").reset("orders", to="earliest")
+    request = {"group_id": "tills", "member_id": "till", "rebalance_timeout": 60_000}
+    request |= {"subscribed_topic_names": ["orders"], "topic_partitions": []}
+    with connect(cluster) as wire:
+        for epoch in (0, -1, 0):
+            response = settled(wire, "consumer_group_heartbeat", 1, member_epoch=epoch, **request)
+            assert response["error_code"] == "none"
         cluster.clock.advance(days=8)
-        assert stored(cluster) == {"orders": 2}
+        assert stored(cluster) == {"orders": 0}
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
