@@ -4,8 +4,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <utility>
 
 #include "os/cores.h"
@@ -16,6 +16,9 @@ namespace {
 // Half of what Linux allows a process by default (vm.max_map_count).
 constexpr int most_mappings = 32'000;
 std::atomic<int> mapping_count{0};
+
+using Time = std::chrono::steady_clock;
+[[maybe_unused]] std::atomic<Time::time_point> last_short_sync;  // When it began, on any file.
 
 }  // namespace
 
@@ -31,30 +34,30 @@ int sync_to_medium(int descriptor, [[maybe_unused]] bool is_directory) {
 
 // Writes a long appended stretch back, with at most two steps in the disk's queue. ext4 locks out a
 // file's appends while it allocates blocks. For that it may have to read a bitmap from the disk,
-// and the read waits for the queue. So does each sync of the commit journal, which is why a step is
-// no larger than it has to be to outrun the appends. A single sync would also keep its core for
-// milliseconds.
+// and the read waits for the queue. A single sync would also keep its core for milliseconds.
 void WriteBack::start_in_steps([[maybe_unused]] int descriptor) {
 #ifdef __linux__
-    constexpr off_t least_step = 128 << 10;
-    constexpr off_t largest_step = 1 << 20;
-    const auto written_end = [this] { return static_cast<off_t>(written_end_.load()); };
-    const off_t end = written_end();
-    const auto first = static_cast<off_t>(std::exchange(synced_end_, end)) / least_step * least_step;
-    if (end < first + 16 * largest_step) return;
-    for (off_t at = first, step = least_step; at + step <= end;) {
-        const off_t earlier_end = written_end();
+    constexpr off_t large_step = 1 << 20;
+    // Short syncs, such as those of the commit journal, wait for the queue too.
+    constexpr off_t small_step = 128 << 10;
+    constexpr auto lately = std::chrono::milliseconds(20);
+    const auto end = static_cast<off_t>(written_end_.load());
+    const auto begin = static_cast<off_t>(std::exchange(synced_end_, end));
+    const off_t first = begin / large_step * large_step;
+    if (end < first + 16 * large_step) {
+        last_short_sync = Time::now();
+        return;
+    }
+    for (off_t at = first, step = 0; at + large_step <= end; at += step) {
+        step = Time::now() - last_short_sync.load() < lately ? small_step : large_step;
         // The sync that follows reports what fails here, and works where this call is missing.
         if (sync_file_range(descriptor, at, step, SYNC_FILE_RANGE_WRITE) != 0) return;
         give_way();
-        if (at > first &&
-            sync_file_range(descriptor, first, at - first, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
+        if (at == first) continue;
+        if (sync_file_range(descriptor, first, at - first, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
             error_ = errno;  // The kernel does not report it again to the sync.
             return;
         }
-        at += step;
-        const off_t appended = written_end() - earlier_end;
-        step = std::clamp(8 * appended / least_step * least_step, least_step, largest_step);
     }
 #endif
 }
