@@ -165,6 +165,15 @@ def test_calls_go_on_without_the_bootstrap_broker() -> None:
         assert admin.list_offsets([("orders", 0)]) == {("orders", 0): 0}
 
 
+@pytest.mark.parametrize("error", ["UnknownTopicId", "UnknownTopicOrPartition"])
+def test_a_commit_waits_until_the_coordinator_knows_a_new_topic(error):
+    with pabal.Cluster() as cluster, cluster.admin() as admin:
+        admin.create_topic("orders")
+        cluster.fail("OffsetCommit", error=error, times=2)
+        admin.alter_group_offsets("tills", {("orders", 0): 0})
+        assert admin.list_group_offsets("tills") == {("orders", 0): 0}
+
+
 def test_groups_without_a_coordinator_are_reported(capsys: pytest.CaptureFixture[str]) -> None:
     config = {"offsets.topic.num.partitions": 3, "offsets.topic.replication.factor": 1}
     with (

@@ -47,7 +47,14 @@ _FETCH = Api(
     explain=of_group,
 )
 _COMMIT = Api(
-    "OffsetCommit", "committing offsets", "0.9", "READ", GROUP_COORDINATOR, explain=of_group
+    "OffsetCommit",
+    "committing offsets",
+    "0.9",
+    "READ",
+    GROUP_COORDINATOR,
+    # The topics were just described, but the coordinator may not know a new one yet.
+    passing=(errors.UnknownTopicIdError, errors.UnknownTopicOrPartitionError),
+    explain=of_group,
 )
 _DELETE = Api(
     "OffsetDelete", "deleting offsets", "2.4", "DELETE", GROUP_COORDINATOR, explain=of_group
