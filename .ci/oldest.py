@@ -90,7 +90,7 @@ TESTS = {
 LEFT_OUT = [
     # These also send a series as an Arrow stream, which only pandas 3 offers.
     "python/client/arrow_columns_test.py::test_keys_and_values[pandas ",
-    # fastavro refuses a text in a union of date and string before 1.15, which needs Python 3.11.
+    # Before 1.15, fastavro refuses a text in a union of date and string. Python 3.10 has only 1.12.
     "python/registry/schemas/avro_values_test.py::test_random_values_alone_and_in_unions",
     # These take Confluent's .proto files from a newer confluent-kafka than the demo needs.
     "python/registry/server/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
