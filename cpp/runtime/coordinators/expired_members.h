@@ -55,7 +55,7 @@ private:
         std::string member;
         Instant heard_at;  // In link time.
         Instant heard_at_policy;
-        bool is_spared = true;                // False after a timeout in real time.
+        bool is_spared = true;  // False after a timeout in real time.
         bool has_left = false;
         bool has_seen_timeout = false;        // In its group, since it was heard.
         std::set<std::string> unread_topics;  // By its group, at the first such timeout.
