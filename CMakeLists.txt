@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(pabal LANGUAGES NONE)
 
 if(WIN32)
@@ -26,11 +26,11 @@ option(CMAKE_UNITY_BUILD "Compile several files as one, which halves the time" O
 set(PABAL_BATCH_BYTES 400000)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
-find_package(Python3 3.10 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
 include(PabalPackages)
 enable_language(CXX)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    pabal_require_version(GCC ${CMAKE_CXX_COMPILER_VERSION} 11)
+    pabal_require_version(GCC ${CMAKE_CXX_COMPILER_VERSION} 16)
 endif()
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -38,9 +38,10 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 # -O3, which CMake uses, compiles a third longer without making brokers or clients faster.
 string(REPLACE -O3 -O2 CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are none, and a scanned file cannot be in a batch.
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)

@@ -2,24 +2,23 @@
 #
 #     docker build -t pabal .
 
-# The base needs apt, and the wheel's version of Python: Debian 12 has 3.11.
-ARG BASE=docker.io/library/debian:12-slim
+# The base needs apt, and the wheel's version of Python.
+ARG BASE=docker.io/library/python:3.15-slim
 
 FROM $BASE AS system
 # Health checks use curl and nc. pabal loads the library of Kerberos if a login needs it.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates curl libgssapi-krb5-2 \
-        netcat-openbsd python3 \
+        netcat-openbsd \
     && rm -rf /var/lib/apt/lists/*
 
 FROM system AS package
-RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
 RUN python3 -m venv /opt/pabal
 COPY dist/ /wheels/
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
 # For backups in a bucket. `make image` downloads it, since a build may not reach an index.
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels/image obstore || \
-    /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.8'
+    /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.12'
 
 FROM system
 COPY --from=package /opt/pabal /opt/pabal

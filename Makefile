@@ -4,8 +4,8 @@
 # make build  set everything up and install pabal into .venv, with its simulator
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
-# make wheel  make dist/pabal-*.whl, with its dependencies beside it; make wheels, for every Python
-# make dist   make and check the sdist and the wheels of a release; PYTHONS=3.11 selects wheels
+# make wheel  make dist/pabal-*.whl, with its dependencies beside it
+# make dist   make and check the sdist and the wheel of a release
 # make image  make the container image `pabal` from the wheel; CONTAINER_ENGINE=podman uses podman
 # make docs   renew the generated reference, and build the manual as a site in build/docs
 #
@@ -26,7 +26,7 @@ TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMake
 # For the targets that need no simulator. An installation that has the simulator keeps it.
 PRODUCT = $(or $(wildcard $(VENV)/.installed),$(VENV)/.product)
 
-# Where apt cannot be used, cmake/system_packages.sh puts Python and the compiler into build/conda.
+# Where the system's do not serve, cmake/system_packages.sh puts Python and g++ into build/conda.
 # The Python environment has CMake and Ninja if the system lacks them.
 export PATH := $(CURDIR)/build/conda/bin:$(PATH):$(abspath $(BIN))
 
@@ -45,7 +45,7 @@ CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
-.PHONY: demo lab build test test-all test-long check-units quick lint format wheel wheels sdist dist \
+.PHONY: demo lab build test test-all test-long check-units quick lint format wheel sdist dist \
     image image-libraries docs sanitize sanitize-build bench bench-short bench-summary clean \
     databases browser kerberos promtool runsc micromamba
 
@@ -87,17 +87,14 @@ format: build/.system-lint $(VENV)/.lint
 wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
-wheels: $(VENV)/.wheel $(VENV)/.installed
-	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py $(or $(PYTHONS),--every-python)
-
 sdist: $(VENV)/.dist
 	$(BIN)/python cmake/sdist.py
 
 # The sdist comes first, because it refuses uncommitted changes before anything is compiled.
 dist: micromamba sdist
-	$(MAKE) wheels
+	$(MAKE) wheel
 	$(BIN)/python -m twine check --strict dist/pabal-*
-	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
+	$(BIN)/python cmake/check_wheels.py wheel
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
 # Podman's own format has no health check.
@@ -105,7 +102,7 @@ image: wheel image-libraries
 	BUILDAH_FORMAT=docker $(CONTAINER_ENGINE) build $(if $(BASE),--build-arg BASE=$(BASE)) -t pabal .
 
 image-libraries: $(VENV)/.created
-	$(BIN)/pip download --quiet --only-binary :all: --dest dist/image 'obstore>=0.8'
+	$(BIN)/pip download --quiet --only-binary :all: --dest dist/image 'obstore>=0.12'
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
@@ -121,7 +118,7 @@ sanitize: sanitize-build
 # These checks guard every use of a pointer, which makes the build much slower. AddressSanitizer
 # reports most of the same bugs, and `make check-compilers` has all checks.
 sanitize-build: build/.system-clang
-	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON \
+	CXX=clang++-22 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON \
 	    -DPABAL_SANITIZE_EXCEPT=null,alignment,vptr,object-size,function
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
@@ -146,8 +143,8 @@ build/.system: cmake/system_packages.sh cmake/packages.txt
 	mkdir -p build && touch $@
 
 build/.system-all: PACKAGES = simulator tests benchmarks
-build/.system-clang: PACKAGES = --packages clang-19 libclang-rt-19-dev
-build/.system-lint: PACKAGES = --packages clang-19 clang-format-19 clang-tidy-19 node-typescript
+build/.system-clang: PACKAGES = --packages clang-22 libclang-rt-22-dev
+build/.system-lint: PACKAGES = --packages clang-22 clang-format-22 clang-tidy-22 node-typescript
 build/.system-clang build/.system-lint: build/.system-all
 build/.system-all build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
@@ -186,7 +183,7 @@ micromamba:
 $(VENV)/.created: build/.system
 	@echo "Creating the Python environment $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/pip install --quiet --upgrade pip "scikit-build-core>=0.11" "pybind11>=2.13" \
+	@$(BIN)/pip install --quiet --upgrade pip "scikit-build-core>=1.2" "pybind11>=3.1" \
 	    $$(for tool in cmake ninja; do command -v $$tool >/dev/null || echo $$tool; done)
 	@touch $@
 

@@ -7,11 +7,11 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python>=3.10,<3.16
+  - python=3.15
   - pip
-  - gxx>=12
+  - gxx>=16
   - binutils
-  - cmake>=3.22
+  - cmake>=4.4
   - ninja
   - cli11
   - fmt

@@ -55,14 +55,14 @@ check-seeds: $(VENV)/.test build/.tests
 check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
 check-compilers: build/.system-clang
-	for compiler in g++ clang++-19; do \
+	for compiler in g++ clang++-22; do \
 	    $(call CHECK_WITH,$$compiler,PABAL_SANITIZE) -LE exhaustive && \
 	    $(call CHECK_WITH,$$compiler,PABAL_THREAD_SANITIZE) -L short || exit 1; \
 	done
 
 # Calls from several threads, with the extension under each of two sanitizers. Python is not built
 # with them, so their libraries are preloaded. Without optimization, the builds take half as long.
-SANITIZER_LIBRARIES = $(shell clang++-19 -print-resource-dir)/lib/linux
+SANITIZER_LIBRARIES = $(shell clang++-22 -print-resource-dir)/lib/linux
 check-threads: export ASAN_OPTIONS = detect_leaks=0 $(SYMBOLIZER)
 # The detector of deadlocks aborts when a thread holds more than 64 locks.
 check-threads: export TSAN_OPTIONS = halt_on_error=1 detect_deadlocks=0 \
@@ -77,7 +77,7 @@ check-threads-%: build/threads-%/package $(PRODUCT)
 build/threads-asan/package: SANITIZER = address
 build/threads-tsan/package: SANITIZER = thread
 build/threads-asan/package build/threads-tsan/package: build/.system-clang $(VENV)/.test $(SOURCES)
-	CXX=clang++-19 LDFLAGS="-shared-libsan -Wl,-rpath,$(SANITIZER_LIBRARIES)" \
+	CXX=clang++-22 LDFLAGS="-shared-libsan -Wl,-rpath,$(SANITIZER_LIBRARIES)" \
 	    cmake -S . -B $(@D) -G Ninja -DCMAKE_BUILD_TYPE=Debug \
 	    -DCMAKE_CXX_FLAGS_DEBUG="-g1 -fsanitize=$(SANITIZER)" \
 	    -DPABAL_PYTHON=ON -DPABAL_SIMULATOR=OFF -DPABAL_TESTS=OFF -DPABAL_WARNINGS=OFF \
@@ -94,14 +94,13 @@ check-newest: $(NEWEST)/.created $(SERVERS)/openssl-4
 	$(MAKE) test PYTHON=$(NEWEST)/conda/bin/python CXX=$(NEWEST)/conda/bin/g++ \
 	    VENV=$(NEWEST)/venv BUILD=$(NEWEST)/release PABAL_BUILD=$(NEWEST)/release
 	printf '#include "%s"\n' cpp/security/*.cc cpp/os/tls_session.cc | \
-	    g++ -std=c++20 -fsyntax-only -DOPENSSL_NO_DEPRECATED -I $(SERVERS)/openssl-4/include \
+	    g++ -std=c++23 -fsyntax-only -DOPENSSL_NO_DEPRECATED -I $(SERVERS)/openssl-4/include \
 	    -I cpp -I $(NEWEST)/release/generated -x c++ -
 
-check-wheels: micromamba wheels
-	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
-	$(BIN)/python cmake/check_wheels.py git
+check-wheels: micromamba wheel
+	$(BIN)/python cmake/check_wheels.py wheel git
 
-check-image: wheel image-libraries
+check-image: micromamba wheel image-libraries
 	sh cmake/system_packages.sh --packages debootstrap buildah iproute2
 	sh cmake/check_image.sh
 
@@ -161,8 +160,8 @@ check-oldest: databases $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python .ci/oldest.py -- $(PYTEST)
 	PYTHONPATH=build/oldest/packages $(BIN)/pabal demo
 
-# The plugin with each major version of pytest, beside other plugins. Pytest 8.2 changed test classes.
-PYTEST_VERSIONS = 6.2.5 7.0.0 8.1.2 8.4.2 9.2.0
+# The plugin with each major version of pytest, beside other plugins.
+PYTEST_VERSIONS = 8.4.2 9.2.0
 check-pytest: $(addprefix build/pytest-,$(PYTEST_VERSIONS)) $(VENV)/.test $(VENV)/.installed
 	for version in $(PYTEST_VERSIONS); do \
 	    PABAL_PYTEST=$(CURDIR)/build/pytest-$$version \
@@ -183,19 +182,18 @@ check-aarch64: build/.system-aarch64 $(VENV)/.created
 	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
 	cmake --build build/aarch64 -j $(JOBS)
 	$(CTEST) build/aarch64 -L short
-	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) sh cmake/check_aarch64.sh
 
 check-macos: $(VENV)/.cross $(VENV)/.installed
 	$(BIN)/python cmake/check_macos.py build/release --jobs $(JOBS)
 
 # The README's two commands and `make test-all`, on minimal systems of Debian 12 and 13.
-check-bare:
+check-bare: micromamba
 	sh cmake/system_packages.sh --packages debootstrap
 	sh cmake/check_bare_system.sh bookworm
 	sh cmake/check_bare_system.sh trixie
 
-build/.system-aarch64: build/.system cmake/aarch64_libraries.sh
-	sh cmake/system_packages.sh --packages g++-aarch64-linux-gnu qemu-user
+build/.system-aarch64: build/.system-clang cmake/aarch64_libraries.sh
+	sh cmake/system_packages.sh --packages binutils-aarch64-linux-gnu qemu-user
 	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@
 

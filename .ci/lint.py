@@ -24,7 +24,7 @@ from typing import NamedTuple
 from changes import added_after, has_commit
 
 LAST_UNLINTED = "140ec31"
-CLANG = "19"
+CLANG = "22"
 NOT_SANITIZED = ("cpp/bin", "cpp/bindings")
 
 Command = list[str]

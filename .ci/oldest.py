@@ -87,17 +87,6 @@ TESTS = {
         "python/explore/sketch_test.py",
     ],
 }
-LEFT_OUT = [
-    # These also send a series as an Arrow stream, which only pandas 3 offers.
-    "python/client/arrow_columns_test.py::test_keys_and_values[pandas ",
-    # Before 1.15, fastavro refuses a text in a union of date and string. Python 3.10 has only 1.12.
-    "python/registry/schemas/avro_values_test.py::test_random_values_alone_and_in_unions",
-    # These take Confluent's .proto files from a newer confluent-kafka than the demo needs.
-    "python/registry/server/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
-    "python/registry/server/protobuf_test.py"
-    "::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
-    "python/registry/server/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
-]
 
 
 def lowest_versions() -> list[str]:
@@ -131,7 +120,6 @@ def main() -> int:
     tests = sorted({f"tests/{test}" for extra in options.extra or TESTS for test in TESTS[extra]})
     # Old libraries use deprecated functions of their own, newer dependencies.
     command = [*options.pytest, "-W", "ignore::DeprecationWarning", *tests]
-    command += [f"--deselect=tests/{test}" for test in LEFT_OUT]
     variables = {**os.environ, "PYTHONPATH": str(folder)}
     return subprocess.run(command, cwd=ROOT, env=variables, check=False).returncode
 

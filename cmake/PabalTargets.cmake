@@ -53,6 +53,15 @@ if(PABAL_SHARED)
         target_link_options(pabal_flags INTERFACE -Wl,--gc-sections)
     endif()
 endif()
+if(PABAL_SHARED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # A wheel then runs on systems whose C++ library is older than the compiler's. Some systems have
+    # the static library only in a package of its own.
+    include(CheckLinkerFlag)
+    check_linker_flag(CXX -static-libstdc++ PABAL_HAS_STATIC_LIBSTDCXX)
+    if(PABAL_HAS_STATIC_LIBSTDCXX)
+        target_link_options(pabal_flags INTERFACE -static-libstdc++ LINKER:--exclude-libs,libstdc++.a)
+    endif()
+endif()
 if(PABAL_SANITIZE)
     target_compile_options(pabal_flags INTERFACE
         -fsanitize=address,undefined -fno-sanitize-recover=all)

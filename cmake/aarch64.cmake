@@ -1,8 +1,10 @@
-# Compiles for Linux on aarch64 with Debian's cross compiler, and runs the tests under qemu. The
-# libraries are those that aarch64_libraries.sh has unpacked; `make check-aarch64` does both.
+# Compiles for Linux on aarch64 with clang, since Debian's cross g++ is too old, and runs the tests
+# under qemu. The libraries are those that aarch64_libraries.sh has unpacked; `make check-aarch64`
+# does both.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+set(CMAKE_CXX_COMPILER clang++-22)
+set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
 
 get_filename_component(CMAKE_SYSROOT ${CMAKE_CURRENT_LIST_DIR}/../build/aarch64-root ABSOLUTE)
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)

@@ -1,14 +1,14 @@
 #!/bin/sh
-# Unpacks Debian's arm64 packages of Python and of the libraries that pabal needs into the folder
-# that is named as the argument.
+# Unpacks Debian's arm64 packages of the libraries that pabal needs into the folder that is named as
+# the argument.
 set -eu
 
 root=$(realpath -m "$1")
 here=$(dirname "$0")
 
-echo "Downloading Python and the libraries for aarch64"
+echo "Downloading the libraries for aarch64"
 sh "$here/unpack_packages.sh" "$root" arm64 "$(. /etc/os-release && echo "$VERSION_CODENAME")" \
-    libstdc++6 libc6-dev python3 libpython3-dev \
+    libstdc++-12-dev libc6-dev \
     $(awk '$3 ~ /-dev$/ && $1 != "python" { print $3 }' "$here/packages.txt")
 
 # An absolute link would lead out of the folder.

@@ -3,8 +3,8 @@
 #
 #     sh cmake/check_bare_system.sh trixie
 #
-# It needs root and debootstrap. The system is made anew in build/bare/RELEASE, and removed if all
-# commands pass. Further arguments replace these targets.
+# It needs root, debootstrap and micromamba. The system is made anew in build/bare/RELEASE, and
+# removed if all commands pass. Further arguments replace these targets.
 set -eu
 
 release=${1:-}
@@ -28,6 +28,7 @@ mkdir -p "$system"
 debootstrap --variant=minbase --include=ca-certificates,git,make "$release" "$system" \
     >"$system.log" || { tail "$system.log" >&2; exit 1; }
 git clone --quiet --no-hardlinks "$root" "$system/pabal"
+cp "$(command -v micromamba)" "$system/usr/bin/"  # Debian's Python and compiler are too old.
 
 # The system gets this machine's host names and authorities, and its packages start no service.
 cp /etc/hosts "$system/etc/"

@@ -1,8 +1,9 @@
 #!/bin/sh
 # Builds the container image from the wheels in dist/, and runs it.
 #
-# It needs root, debootstrap, buildah and iproute2, but no registry of images and no container
-# engine: the base is a minimal Debian, and the image runs in a chroot with namespaces of its own.
+# It needs root, debootstrap, micromamba, buildah and iproute2, but no registry of images and no
+# container engine: the base is a minimal Debian with conda-forge's Python, and the image runs in a
+# chroot with namespaces of its own.
 set -eu
 
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -12,6 +13,9 @@ image=localhost/pabal-check
 if ! buildah inspect --type image $base >/dev/null 2>&1; then
     empty=$(buildah from scratch)
     debootstrap --variant=minbase bookworm "$(buildah mount "$empty")" >/dev/null
+    micromamba create --yes --quiet --always-copy --override-channels --channel conda-forge \
+        --prefix "$(buildah mount "$empty")/opt/python" --relocate-prefix /opt/python python=3.15
+    buildah run --isolation chroot "$empty" ln -s /opt/python/bin/python3 /usr/local/bin/
     buildah commit --quiet --rm "$empty" $base
 fi
 # The default format, OCI, has no health check.

@@ -39,7 +39,7 @@ def main() -> None:
     link_headers(work / "include")
 
     (work / "too_new.cc").write_text(NEEDS_MACOS_26, encoding="utf-8")
-    if "unavailable" not in errors_of(work / "too_new.cc", ["-std=c++20"], work):
+    if "unavailable" not in errors_of(work / "too_new.cc", ["-std=c++23"], work):
         raise SystemExit("this ziglang does not refuse functions that macOS lacks")
 
     def compiles(entry: dict[str, str]) -> bool:

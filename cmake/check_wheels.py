@@ -1,8 +1,8 @@
-"""Tries each wheel in dist/ as a user would: without root, and away from the checkout.
+"""Tries the ways to install pabal that the arguments name, away from the checkout.
 
-Each gets an interpreter from conda-forge, and runs the demonstration and the tests of the pytest
-plugin. The arguments select versions of Python. Instead, "sdist" installs the sdist in dist/, and
-"git" tries `pip install git+file://...` of the last commit.
+"wheel" installs the wheel in dist/ without root, on an interpreter from conda-forge, and runs the
+demonstration and the tests of the pytest plugin. "sdist" installs the sdist in dist/, and "git"
+tries `pip install git+file://...` of the last commit.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ import tempfile
 from pathlib import Path
 
 from commit import commit_of
-from pythons import VERSIONS, from_conda_forge
 
 ROOT = Path(__file__).parent.parent
 PLUGIN_TESTS = ROOT / "tests" / "python" / "testing" / "pytest_plugin_test.py"
@@ -46,11 +45,21 @@ class User:
         )
 
 
-def check_wheel(version: str, work: Path) -> None:
-    wheels = list((ROOT / "dist").glob(f"pabal-*-cp{version.replace('.', '')}-*.whl"))
+def python_from_conda_forge(folder: Path) -> Path:
+    """Installs the running version of Python where every user can read it."""
+    major, minor = sys.version_info[:2]
+    create = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(folder)]
+    channel = ["--override-channels", "--channel", "conda-forge"]
+    with_lock = f"python_abi=*=*_cp{major}{minor}"  # Not the free-threaded build.
+    subprocess.run([*create, *channel, f"python={major}.{minor}", with_lock, "pip"], check=True)
+    return folder / "bin" / "python"
+
+
+def check_wheel(work: Path) -> None:
+    wheels = list((ROOT / "dist").glob("pabal-*.whl"))
     if not wheels:
-        raise SystemExit(f"dist/ has no wheel for Python {version}: run `make wheels`")
-    python = from_conda_forge(version, work / "python")
+        raise SystemExit("dist/ has no wheel: run `make wheel`")
+    python = python_from_conda_forge(work / "python")
     user = User(work / "home")
     wheel, tests = (shutil.copy(path, work / "home") for path in (wheels[0], PLUGIN_TESTS))
     user.run(python, "-m", "venv", "venv")
@@ -88,7 +97,7 @@ def check_commit(venv: Path) -> None:
 
 
 def main() -> None:
-    for choice in sys.argv[1:] or VERSIONS:
+    for choice in sys.argv[1:]:
         with tempfile.TemporaryDirectory(prefix="pabal-wheels-") as name:
             os.chmod(name, 0o755)
             if choice == "git":
@@ -98,8 +107,8 @@ def main() -> None:
                 print("Installing pabal from the sdist", flush=True)
                 check_sdist(Path(name))
             else:
-                print(f"Trying the wheel for Python {choice}", flush=True)
-                check_wheel(choice, Path(name))
+                print("Trying the wheel", flush=True)
+                check_wheel(Path(name))
 
 
 if __name__ == "__main__":

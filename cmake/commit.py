@@ -35,7 +35,7 @@ def commit_of(root: Path) -> str:
     try:
         commit = git(root, "rev-parse", "HEAD")[:DIGITS]
         changes = git(root, "status", "--porcelain", "--untracked-files=normal", "--", *SOURCES)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return "unknown"
     return f"{commit}-modified" if changes else commit
 

@@ -1,8 +1,8 @@
 """Lets a library that GCC 12 has compiled run with the libstdc++ of GCC 11, as on RHEL 9.
 
 GCC 12 added a second version of ``std::condition_variable::wait``, which differs only for threads
-that are cancelled while they wait. Neither pabal nor RocksDB cancels threads. RocksDB comes
-compiled from the system, so the request for that version is changed in the finished file.
+that are cancelled while they wait. RocksDB cancels no threads. It comes compiled
+from the system, so the request for that version is changed in the finished file.
 """
 
 from __future__ import annotations

@@ -1,13 +1,14 @@
 #!/bin/sh
 # Installs what these parts of the build need (see packages.txt), or the packages that follow
-# --packages. It uses apt. Where it cannot, micromamba or conda puts the compiler and all libraries
-# into build/conda. With neither, it prints the command to run.
+# --packages. It uses apt. Where it cannot, or where Python, the compiler or CMake is too old,
+# micromamba or conda puts these and all libraries into build/conda. With neither, it prints the
+# command to run.
 set -eu
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 table=$root/cmake/packages.txt
 environment=$root/build/conda
-tools="cmake ninja-build python3-venv tzdata"
+tools="ninja-build python3-venv tzdata"
 
 if [ "$1" = --packages ]; then
     shift
@@ -37,6 +38,21 @@ use_conda_if_installed() {
     trap - EXIT
     exit 0
 }
+
+# is_at_least OLDEST COMMAND...: reads the first number that the command prints.
+is_at_least() {
+    oldest=$1
+    shift
+    printf '%s\n' "$oldest" "$("$@" 2>/dev/null | grep -oE '[0-9][0-9.]*' | head -n 1)" | sort -CV
+}
+
+# The Makefile installs a missing CMake.
+has_current_tools() {
+    is_at_least 3.15 "${PYTHON:-python3}" --version && is_at_least 16 ${CXX:-c++} -dumpversion &&
+        { ! command -v cmake >/dev/null || is_at_least 4.4 cmake --version; }
+}
+
+[ -z "$conda" ] || has_current_tools || use_conda_if_installed
 
 if ! command -v apt-get >/dev/null 2>&1; then
     use_conda_if_installed

@@ -3,14 +3,10 @@
 pip builds a wheel for this machine; auditwheel copies the libraries that others may lack into it;
 then the licence of each bundled library is added. Libraries come from Debian's packages, and so do
 the texts of their licences.
-
-The wheel is for the running Python, unless versions are named. With --every-python, there is one
-for each version that it finds. They differ only in the extension, so the core is compiled once.
 """
 
 from __future__ import annotations
 
-import argparse
 import os
 import re
 import shlex
@@ -23,7 +19,6 @@ from pathlib import Path
 
 from extras import dependencies
 from older_libstdcxx import ask_for_older_wait
-from pythons import RUNNING, VERSIONS, Python, other_pythons
 
 ROOT = Path(__file__).parent.parent
 BUILD = ROOT / "build" / "release"
@@ -41,67 +36,22 @@ LIMIT_BYTES = 25_000_000
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--every-python", action="store_true")
-    parser.add_argument("versions", nargs="*", default=[RUNNING], metavar="VERSION")
-    options = parser.parse_args()
-    known = sorted({*VERSIONS, RUNNING})
-    versions = known if options.every_python else sorted(set(options.versions))
-    if unknown := [version for version in versions if version not in known]:
-        parser.error(f"there is no wheel for Python {unknown[0]}: choose from {', '.join(known)}")
     if not shutil.which("dpkg-query") or (ROOT / "build" / "conda").exists():
         raise SystemExit(
             "this wheel bundles Debian's libraries with their licences, so it needs a build from "
             "Debian's packages; elsewhere, and with conda, use `pip install .`"
         )
-    others = other_pythons(versions, ROOT / "build" / "pythons")
-    if not options.every_python and len(others) < len(set(versions) - {RUNNING}):
-        raise SystemExit("no wheel was made, because a Python that you named is missing")
     with tempfile.TemporaryDirectory(prefix="pabal-wheel-") as name:
         work = Path(name)
         run(
             *("pip", "wheel", "--quiet", "--no-build-isolation", "--no-deps", "."),
             *(f"-Cbuild-dir={BUILD}", "--wheel-dir", str(work / "built")),
         )
-        built = only_wheel(work / "built")
-        compile_extensions(others)
         DIST.mkdir(exist_ok=True)
         for old in DIST.glob("*.whl"):
             old.unlink()
-        if RUNNING in versions:
-            finish(built, work / "own")
-            download_dependencies("cp" + RUNNING.replace(".", ""))
-        for python in others:
-            finish(with_extension_for(python, built, work / "other"), work / python.tag)
-            download_dependencies(python.tag)
-
-
-def download_dependencies(tag: str) -> None:
-    """Put the dependencies for a Python, such as cp314, into dist/."""
-    options = ("--quiet", "--only-binary=:all:", f"--python-version={tag.removeprefix('cp')}")
-    run("pip", "download", *options, "--dest", str(DIST), *dependencies())
-
-
-def compile_extensions(pythons: list[Python]) -> None:
-    if not pythons:
-        return
-    entries = ";".join(f"{one.tag};{one.headers};{one.suffix}" for one in pythons)
-    cmake(str(BUILD), f"-DPABAL_OTHER_PYTHONS={entries}")
-    print(f"Compiling the extension for {', '.join(one.tag for one in pythons)}", flush=True)
-    cmake("--build", str(BUILD), "--target", *(f"_core_{one.tag}" for one in pythons))
-
-
-def with_extension_for(python: Python, wheel: Path, work: Path) -> Path:
-    """A copy of the wheel with the extension module and the tags of another Python."""
-    shutil.rmtree(work, ignore_errors=True)
-    unpacked = unpack(wheel, work)
-    (extension,) = unpacked.glob("pabal/_core.*.so")
-    extension.unlink()
-    cmake("--install", str(BUILD), "--component", python.tag, "--strip", "--prefix", str(unpacked))
-    run("wheel", "pack", "--dest-dir", str(work), str(unpacked))
-    tags = (f"--python-tag={python.tag}", f"--abi-tag={python.tag}")
-    run("wheel", "tags", "--remove", *tags, str(work / wheel.name))
-    return only_wheel(work)
+        finish(only_wheel(work / "built"), work / "finished")
+    run("pip", "download", "--quiet", "--only-binary=:all:", "--dest", str(DIST), *dependencies())
 
 
 def finish(built: Path, work: Path) -> None:
@@ -141,16 +91,8 @@ def unpack(wheel: Path, work: Path) -> Path:
 
 
 def run(tool: str, *words: str) -> None:
-    """Run a module of this environment."""
-    execute(sys.executable, "-m", tool, *words)
-
-
-def cmake(*words: str) -> None:
-    execute("cmake", *words)
-
-
-def execute(*command: str) -> None:
-    """Run a command, which finds the programs of this environment first."""
+    """Run a module of this environment, which finds the programs of this environment first."""
+    command = [sys.executable, "-m", tool, *words]
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", "")])
     done = subprocess.run(
         command,

@@ -18,7 +18,7 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     container:
-      image: debian:12 # The system that the README names.
+      image: gcc:16 # Debian, with the compiler that the README names.
       options: --init # Reaps the brokers that the tests kill.
     timeout-minutes: 90
     env:
@@ -35,6 +35,10 @@ jobs:
         with:
           fetch-depth: 0 # The linters read the history to find the files that they check.
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - run: pip install cmake
       - id: ccache
         uses: actions/cache/restore@v5
         with:
@@ -73,9 +77,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "3.15"
+      - if: runner.os == 'Linux'
+        uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: mkdir -p build/logs
-      # On Linux, make installs the libraries itself. On a Mac, the compiler is Apple's.
+      # On Linux, make installs the compiler and the libraries. On a Mac, the compiler is Apple's.
       - name: Install Homebrew's libraries
         if: runner.os == 'macOS'
         run: |

@@ -19,7 +19,7 @@ jobs:
           - { processor: aarch64, runner: ubuntu-24.04-arm, files: "*.whl" }
     runs-on: ${{ matrix.runner }}
     container:
-      image: debian:12 # The wheels bundle its libraries, and then run on glibc 2.34.
+      image: gcc:16 # A Debian, whose libraries the wheel bundles.
       options: --init # Reaps the brokers that the checks kill.
     timeout-minutes: 180
     steps:
@@ -32,6 +32,10 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - run: pip install cmake
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -32,7 +32,7 @@ def compiled(name: str) -> Path:
     if not program.exists() or program.stat().st_mtime < changed:
         BUILD.mkdir(parents=True, exist_ok=True)
         partial = program.with_suffix(f".{os.getpid()}")
-        flags = ["-std=c++20", "-O2", "-Wall", "-Wextra", "-pthread"]
+        flags = ["-std=c++23", "-O2", "-Wall", "-Wextra", "-pthread"]
         subprocess.run(["c++", *flags, source, "-o", partial, *LINKING.get(name, ())], check=True)
         partial.replace(program)
     return program

@@ -10,11 +10,11 @@ import pytest
 
 from support.package import ROOT
 
-COMPILER = shutil.which("clang++-19") or "c++"
+COMPILER = shutil.which("clang++-22") or "c++"
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 include([[{ROOT}/cmake/PabalTargets.cmake]])
 foreach(name bugs untidy)
     add_library(${{name}} OBJECT ${{name}}.cc)

@@ -14,7 +14,7 @@ from changes import added_after, git
 ROOT = Path(__file__).parents[2]
 FAULTY = "import os\n" + "".join(f"value_{number} = {number}\n" for number in range(20))
 PROJECT = """
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 add_library(sample old.cc)
@@ -56,7 +56,7 @@ def root(tmp_path):
 
 
 def require_cpp_linters():
-    if not shutil.which("clang-tidy-19"):
+    if not shutil.which("clang-tidy-22"):
         pytest.skip("C++ LINTERS NOT TESTED: `make lint` installs them")
 
 

@@ -74,8 +74,8 @@ def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint, in_envir
 
 @pytest.mark.skipif(not shutil.which("g++"), reason="needs g++")
 def test_an_old_compiler_is_refused_before_compiling(tmp_path):
-    error = failed_configuration(tmp_path, CXX="g++", CXXFLAGS="-U__GNUC__ -D__GNUC__=10")
-    assert "pabal needs GCC 11 or newer, but this system has 10" in error
+    error = failed_configuration(tmp_path, CXX="g++", CXXFLAGS="-U__GNUC__ -D__GNUC__=15")
+    assert "pabal needs GCC 16 or newer, but this system has 15" in error
 
 
 def old_rocksdb(folder, major):
@@ -108,7 +108,7 @@ def test_a_hint_holds_for_its_library_and_an_option_comes_first(tmp_path, option
     assert f"this system has {taken}" in failed_configuration(tmp_path, given, **hint)
 
 
-def install_core_packages(folder, *, user, lacks):
+def install_core_packages(folder, *, user, lacks, **programs):
     """Runs the script on a Debian that has micromamba, and whose apt and sudo fail."""
     shutil.copytree(ROOT / "cmake", folder / "cmake")
     for name, script in {
@@ -117,6 +117,10 @@ def install_core_packages(folder, *, user, lacks):
         "apt-get": "exit 100",
         "dpkg-query": f'[ "$3" = {lacks} ] || printf installed',
         "micromamba": 'mkdir -p "$5"',
+        "python3": "echo Python 3.15.0",
+        "c++": "echo 16",
+        "cmake": "echo cmake version 4.10.1",
+        **programs,
     }.items():
         write(folder / "bin" / name, f"#!/bin/sh\n{script}\n")
     return subprocess.run(
@@ -142,6 +146,17 @@ def test_conda_is_taken_where_apt_cannot_be_used(tmp_path, user, lacks, takes_co
     done = install_core_packages(tmp_path, user=user, lacks=lacks)
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "build/conda").exists() == takes_conda
+
+
+@pytest.mark.parametrize(
+    "program",
+    [{"python3": "echo Python 3.9.2"}, {"c++": "exit 127"}, {"cmake": "echo cmake version 3.25.1"}],
+    ids=str,
+)
+def test_conda_is_taken_where_a_tool_is_too_old(tmp_path, program):
+    done = install_core_packages(tmp_path, user=0, lacks="nothing", **program)
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "build/conda").exists()
 
 
 def test_conda_does_not_join_a_build_with_the_systems_python(tmp_path):

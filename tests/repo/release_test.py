@@ -18,7 +18,6 @@ from support.package import ROOT, tracked
 with pytest.MonkeyPatch.context() as patch:
     patch.syspath_prepend(ROOT / "cmake")
     from commit import commit_of, git
-    from pythons import VERSIONS
     from sdist import export, require_clean_clone
 
 
@@ -89,12 +88,6 @@ def test_the_version_stands_in_one_place():
     sources = tracked("CMakeLists.txt", "Makefile", "cmake", "cpp", "pyproject.toml", "python")
     found = [path for path in sources if version.search(path.read_bytes())]
     assert found == [ROOT / "pyproject.toml"]
-
-
-def test_the_metadata_names_the_pythons_that_get_a_wheel():
-    project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    assert tuple(re.findall(r"Python :: (3\.\d+)", project)) == VERSIONS
-    assert f'requires-python = ">={VERSIONS[0]}"' in project
 
 
 def test_all_programs_show_the_same_version_and_commit():

@@ -7,7 +7,7 @@ from support.built import needs_build
 
 MODULE = Path(__file__).parents[2] / "cmake" / "PabalRuntime.cmake"
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(extension LANGUAGES CXX)
 include("{MODULE}")
 foreach(python newer older without)

@@ -218,7 +218,7 @@ class RotEverywhere final : public DamageFault {
     static void rot(Stage* stage, const Partition& partition) {
         constexpr std::uint64_t least_stretch_bytes = 4096;  // More than a batch of the workloads.
         std::uint64_t stretch_bytes = 0;
-        for (std::uint64_t stretch = 0; Broker * broker : stage->brokers) {
+        for (std::uint64_t stretch = 0; Broker* broker : stage->brokers) {
             DiskPort disk(broker->machine().disk(), stage->clock);
             Files files;
             read_tree(disk, folder_for(partition), &files);

@@ -23,7 +23,7 @@ class Delays:
 
     def __init__(self, directory: Path) -> None:
         library, source = directory / "delays.so", Path(__file__).with_suffix(".cc")
-        compiler = ["c++", "-std=c++20", "-O1", "-shared", "-fPIC"]
+        compiler = ["c++", "-std=c++23", "-O1", "-shared", "-fPIC"]
         subprocess.run([*compiler, "-o", library, source, "-ldl"], check=True)
         self._rule = directory / "delays.rule"
         self._waiting: list[str] = []
