@@ -217,9 +217,7 @@ void bind_arrow_batch(py::module_& module) {
                  return "<pabal.ArrowBatch of " + counted(batch.length(), "record") + ">";
              })
         .def("_repr_html_",
-             [](const py::object& batch) {
-                 return call_with(from_package("batch_table"), batch);
-             })
+             [](const py::object& batch) { return from_package("batch_table")(batch); })
         .def_property_readonly("column_names", &Batch::names)
         .def_property_readonly("data_bytes", &Batch::data_bytes, "Bytes of all keys and values.")
         .def("__arrow_c_schema__", &Batch::schema)

@@ -96,10 +96,10 @@ std::int64_t integer_element(char format, const void* buffer, std::int64_t at) {
 
 ArrowStream::ArrowStream(const py::object& object) {
     if (!py::hasattr(object, "__arrow_c_stream__") && py::hasattr(object, "__arrow_c_array__")) {
-        take_array(call_with(object.attr("__arrow_c_array__")));
+        take_array(object.attr("__arrow_c_array__")());
         return;
     }
-    const py::object capsule = call_with(object.attr("__arrow_c_stream__"));
+    const py::object capsule = object.attr("__arrow_c_stream__")();
     // Moves the stream out of the capsule, which would release it under the interpreter lock.
     stream_ = std::exchange(*capsule_content<ArrowArrayStream>(capsule, "arrow_array_stream"), {});
     try {

@@ -179,7 +179,7 @@ public:
         const py::object owner = owner_();
         if (owner.is_none()) return {};
         if (Py_TYPE(found)->tp_descr_get == nullptr) return method;
-        return call_with(method.attr("__get__"), owner, owner_class_);
+        return method.attr("__get__")(owner, owner_class_);
     }
 
     void follow(std::shared_ptr<os::PolicyTime> time) { appender_.follow(std::move(time)); }
@@ -360,7 +360,7 @@ private:
         const py::error_scope under_way;
         try {
             const auto rest = std::shared_ptr<Producer>(new Producer(Rest{}, this));
-            call_with(from_package("deliver_the_rest"), rest);
+            from_package("deliver_the_rest")(rest);
         } catch (py::error_already_set& error) {
             error.discard_as_unraisable("a producer that was not closed");
         }
@@ -398,10 +398,7 @@ PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, 
             static_cast<std::shared_ptr<Producer>*>(PyCapsule_GetPointer(capsule, capsule_name));
         if (producer == nullptr) return nullptr;
         if (const py::object other = stands_in ? (*producer)->replacement() : py::object()) {
-            return unless_interpreter_ends([&] {
-                return PyObject_Vectorcall(other.ptr(), args, static_cast<std::size_t>(count),
-                                           names);
-            });
+            return PyObject_Vectorcall(other.ptr(), args, static_cast<std::size_t>(count), names);
         }
         SendArguments arguments(args, count, names);
         return (*producer)->send(&arguments, wait);

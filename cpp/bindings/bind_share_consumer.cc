@@ -73,7 +73,7 @@ public:
             if (!taken->empty()) return jobs_of(kind, *taken);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
             warn_of(outages_.get());
-            if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::dict();
+            if (left <= between_signals || !goes_on().cast<bool>()) return py::dict();
         }
     }
     void decide(client::Decision decision) { own_records().decide(std::move(decision)); }

@@ -222,7 +222,7 @@ BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, cons
             }
             if (asks) {
                 const py::object chosen =
-                    call_with(partition, object_of(records[0].key), object_of(records[0].value));
+                    partition(object_of(records[0].key), object_of(records[0].value));
                 where = partition_argument(chosen);
             }
             append_all(appender, topic, where, records, wait, &delivery);

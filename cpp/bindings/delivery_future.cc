@@ -55,8 +55,7 @@ Callbacks& callbacks() {
 }
 
 void call(const Callback& callback) {
-    PyObject* result = unless_interpreter_ends(
-        [&] { return PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr()); });
+    PyObject* result = PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr());
     if (callback.is_users) --as_future(callback.future.ptr())->delivery->open_callback_count;
     if (result == nullptr) {
         PyErr_WriteUnraisable(callback.action.ptr());
@@ -187,7 +186,7 @@ PyObject* watch_future(PyObject* self, PyObject* action, bool is_users) {
             }
         }
         if (ended) call(callback);
-        if (hook) call_with(hook);
+        if (hook) hook();
         Py_RETURN_NONE;
     });
 }

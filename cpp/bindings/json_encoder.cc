@@ -26,11 +26,6 @@ py::object called(py::handle function, PyObject* argument) {
     return call_python(function, {&argument, 1});
 }
 
-// A property may be written in Python.
-py::object attribute_of(PyObject* object, PyObject* name) {
-    return owned(unless_interpreter_ends([&] { return PyObject_GetAttr(object, name); }));
-}
-
 void check_depth(int depth) {
     if (depth >= deepest) throw py::value_error("a value is nested too deeply, or contains itself");
 }
@@ -101,7 +96,7 @@ py::object content_by(const py::object& reader, PyObject* object) {
     if (!PyTuple_CheckExact(reader.ptr())) return called(reader, object);
     py::dict fields;
     for (const py::handle name : py::reinterpret_borrow<py::tuple>(reader))
-        fields[name] = attribute_of(object, name.ptr());
+        fields[name] = py::handle(object).attr(name);
     return std::move(fields);
 }
 
@@ -346,7 +341,7 @@ bool JsonEncoder::put_datetime(PyObject* moment) {
     if (zone == Py_None || zone == PyDateTime_TimeZone_UTC) {
         note_hidden(zone == Py_None ? 't' : 'z');
     } else if (dialect_ == Dialect::sent) {
-        put_text(call_with(py::handle(moment).attr("isoformat")).ptr());
+        put_text(py::handle(moment).attr("isoformat")().ptr());
         return true;
     } else {
         const py::object key = py::getattr(zone, "key", py::none());
@@ -390,7 +385,7 @@ void JsonEncoder::put_digits(int number, int count) {
 
 bool JsonEncoder::put_uuid(PyObject* uuid) {
     static PyObject* const name = PyUnicode_InternFromString("int");
-    const py::object low = attribute_of(uuid, name);
+    const py::object low = py::handle(uuid).attr(py::handle(name));
     if (!PyLong_CheckExact(low.ptr())) return false;
     const py::object high = low >> py::int_(64);
     const std::array halves{PyLong_AsUnsignedLongLongMask(high.ptr()),

@@ -37,9 +37,7 @@ void report_loop_end(PyObject* receiver, const char* method) {
     PyObject* error = nullptr;
     PyObject* traceback = nullptr;
     PyErr_Fetch(&type, &error, &traceback);
-    PyObject* result = unless_interpreter_ends([&] {
-        return PyObject_CallMethod(receiver, method, "O", type == nullptr ? Py_None : type);
-    });
+    PyObject* result = PyObject_CallMethod(receiver, method, "O", type == nullptr ? Py_None : type);
     if (result == nullptr) PyErr_WriteUnraisable(receiver);
     Py_XDECREF(result);
     PyErr_Restore(type, error, traceback);

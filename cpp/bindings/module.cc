@@ -8,14 +8,12 @@
 
 namespace {
 
-// Returns false and sets an ImportError in a sub-interpreter. The extension's types and its state
-// exist once per process.
-bool require_main_interpreter() {
-    if (PyInterpreterState_Get() == PyInterpreterState_Main()) return true;
-    PyErr_SetString(PyExc_ImportError,
-                    "pabal cannot be used in a sub-interpreter: import it in the main interpreter "
-                    "(with mod_wsgi, set WSGIApplicationGroup %{GLOBAL})");
-    return false;
+// The extension's types and its state exist once per process.
+void require_main_interpreter() {
+    if (PyInterpreterState_Get() == PyInterpreterState_Main()) return;
+    throw pybind11::import_error(
+        "pabal cannot be used in a sub-interpreter: import it in the main interpreter "
+        "(with mod_wsgi, set WSGIApplicationGroup %{GLOBAL})");
 }
 
 // Raises OSError for a descriptor or thread that the system has refused.
@@ -33,12 +31,8 @@ void translate_refusal(std::exception_ptr thrown) {
 
 }  // namespace
 
-// In a sub-interpreter of Python 3.11 or older, pybind11's entry point deadlocks before it reaches
-// the module's body. It gets another name, so that the entry point below can check first.
-#define PyInit__core pabal_init_core
 PYBIND11_MODULE(_core, module) {
-    // From Python 3.13 on, the entry point always runs in the main interpreter.
-    if (!require_main_interpreter()) throw pybind11::error_already_set();
+    require_main_interpreter();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
     pybind11::register_local_exception_translator(translate_refusal);
     pabal::bindings::Lifetime::watch_process();
@@ -71,9 +65,4 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_driver(module);
     pabal::bindings::bind_application(module);
     pabal::bindings::bind_key_comparison(module);
-}
-#undef PyInit__core
-
-PyMODINIT_FUNC PyInit__core() {
-    return require_main_interpreter() ? pabal_init_core() : nullptr;
 }

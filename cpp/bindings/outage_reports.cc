@@ -29,10 +29,10 @@ void warn_of(client::Outages* outages) {
         // Routine events go to a separate logger, so that a program with many clients can silence
         // them and still see the warnings.
         const char* name = is_warning ? "pabal" : "pabal.client";
-        const py::object log = call_with(imported("logging", "getLogger"), name);
+        const py::object log = imported("logging", "getLogger")(name);
         // A broker's message need not be valid UTF-8.
         const py::object line = py::bytes(message).attr("decode")("utf-8", "replace");
-        call_with(log.attr(is_warning ? "warning" : "info"), "%s", line);
+        log.attr(is_warning ? "warning" : "info")("%s", line);
     }
 }
 

@@ -84,9 +84,7 @@ private:
         if (!marks_signals_) return;
         embedded::SignalCounts counts = embedded::count_signals();
         if (counts == marked_counts_) return;
-        const auto result = py::reinterpret_steal<py::object>(unless_interpreter_ends(
-            [this] { return PyObject_CallMethod(holders_.ptr(), "mark_signals", nullptr); }));
-        if (!result) throw py::error_already_set();
+        holders_.attr("mark_signals")();
         marked_counts_ = std::move(counts);
     }
 

@@ -175,8 +175,8 @@ PyObject* deserialized(const py::object& deserializer, PyObject* record, const s
     const auto bytes = py::reinterpret_steal<py::object>(bytes_or_none(data, size));
     if (!bytes) throw py::error_already_set();
     const FetchedBatch& batch = *as_record(record)->batch;
-    return call_with(deserializer, bytes, *batch.topic, batch.partition.value(),
-                     as_record(record)->parts.offset)
+    return deserializer(bytes, *batch.topic, batch.partition.value(),
+                        as_record(record)->parts.offset)
         .release()
         .ptr();
 }

@@ -28,16 +28,14 @@ bool is_left_behind() {
 
 py::object call_python(py::handle function, std::span<PyObject* const> arguments,
                        py::handle keywords) {
-    PyObject* result = unless_interpreter_ends([&] {
-        return PyObject_Vectorcall(function.ptr(), arguments.data(),
-                                   keywords ? 0 : arguments.size(), keywords.ptr());
-    });
+    PyObject* result = PyObject_Vectorcall(function.ptr(), arguments.data(),
+                                           keywords ? 0 : arguments.size(), keywords.ptr());
     if (result == nullptr) throw py::error_already_set();
     return py::reinterpret_steal<py::object>(result);
 }
 
 py::object next_item(py::handle iterator) {
-    PyObject* item = unless_interpreter_ends([&] { return PyIter_Next(iterator.ptr()); });
+    PyObject* item = PyIter_Next(iterator.ptr());
     if (item == nullptr && PyErr_Occurred() != nullptr) throw py::error_already_set();
     return py::reinterpret_steal<py::object>(item);
 }
@@ -51,13 +49,7 @@ void let_python_run() {
 }
 
 py::object imported(const char* module, const char* name) {
-    PyObject* found = unless_interpreter_ends([module] { return PyImport_ImportModule(module); });
-    if (found == nullptr) throw py::error_already_set();
-    const auto owner = py::reinterpret_steal<py::object>(found);
-    // This may run the module's __getattr__, and so import another module.
-    PyObject* member = unless_interpreter_ends([&] { return PyObject_GetAttrString(found, name); });
-    if (member == nullptr) throw py::error_already_set();
-    return py::reinterpret_steal<py::object>(member);
+    return py::module_::import(module).attr(name);
 }
 
 }  // namespace pabal::bindings

@@ -1,16 +1,10 @@
 // Releases the interpreter lock for a scope, and calls Python code, which may release it too. If
-// the interpreter ends meanwhile, the thread blocks forever instead of taking the lock again.
-// Python 3.14 and later do this themselves; older versions end the thread. glibc then unwinds it,
-// which destructors do not survive, and macOS frees its stack without them.
+// the interpreter ends meanwhile, Python blocks the thread forever instead of giving it the lock.
 #pragma once
 
 #include <pybind11/pybind11.h>
-#include <pthread.h>
-#include <unistd.h>
 
 #include <span>
-#include <type_traits>
-#include <utility>
 
 namespace pabal::bindings {
 
@@ -22,56 +16,23 @@ bool is_interpreter_ending();
 // Returns whether the calling thread is such a daemon thread.
 bool is_left_behind();
 
-[[noreturn]] inline void block_forever(void*) {
-    for (;;) pause();
-}
-
-// Not inlined, because a destructor or another noexcept caller could lose the handler.
-template <class Action>
-[[gnu::noinline]] void block_if_thread_ends(Action action) {
-    pthread_cleanup_push(block_forever, nullptr);
-    action();
-    pthread_cleanup_pop(0);
-}
-
-// Runs `action`, which takes the interpreter lock or runs Python code. It must not throw.
-template <class Action>
-auto unless_interpreter_ends(Action action) {
-    if constexpr (std::is_void_v<decltype(action())>) {
-        block_if_thread_ends(action);
-    } else {
-        decltype(action()) result{};
-        block_if_thread_ends([&] { result = action(); });
-        return result;
-    }
-}
-
 // The module that lists what the bindings use of the Python package.
 inline constexpr const char* module_for_core = "pabal._for_core";
 
 // Calls a function of that module. Returns a new reference, or null with Python's error set.
 template <class... Arguments>
 PyObject* call_package(const char* function, const char* format, Arguments... arguments) {
-    return unless_interpreter_ends([&]() -> PyObject* {
-        PyObject* found = PyImport_ImportModule(module_for_core);
-        if (found == nullptr) return nullptr;
-        PyObject* result = PyObject_CallMethod(found, function, format, arguments...);
-        Py_DECREF(found);
-        return result;
-    });
+    PyObject* found = PyImport_ImportModule(module_for_core);
+    if (found == nullptr) return nullptr;
+    PyObject* result = PyObject_CallMethod(found, function, format, arguments...);
+    Py_DECREF(found);
+    return result;
 }
 
 // Calls a function that may be written in Python, and throws its exception. `keywords` is a tuple
 // with the names of all arguments, or null.
 pybind11::object call_python(pybind11::handle function, std::span<PyObject* const> arguments,
                              pybind11::handle keywords = {});
-
-// Does the same with arguments that pybind11 converts. Use it instead of pybind11's `function(…)`.
-template <class... Arguments>
-pybind11::object call_with(const pybind11::object& function, Arguments&&... arguments) {
-    const pybind11::tuple tuple = pybind11::make_tuple(std::forward<Arguments>(arguments)...);
-    return call_python(function, {PySequence_Fast_ITEMS(tuple.ptr()), tuple.size()});
-}
 
 // Returns a member of a module, which is imported if needed.
 pybind11::object imported(const char* module, const char* name);
@@ -90,9 +51,7 @@ void let_python_run();
 class Released {
 public:
     Released() : state_(PyEval_SaveThread()) {}
-    ~Released() {
-        unless_interpreter_ends([this] { PyEval_RestoreThread(state_); });
-    }
+    ~Released() { PyEval_RestoreThread(state_); }
     Released(const Released&) = delete;
     Released& operator=(const Released&) = delete;
 

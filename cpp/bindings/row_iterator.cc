@@ -79,7 +79,7 @@ public:
             const SlicedRecord record = next_sliced(slice_, &*cursor_);
             *position_ = record.parts.offset + 1;
             py::object row = has_shortcut_ ? decoded(record.parts) : py::object();
-            if (!row) row = call_with(row_of_, record.object());
+            if (!row) row = row_of_(record.object());
             if (!row.is_none()) return row;
         }
         return {};

@@ -143,7 +143,7 @@ py::object RowRecords::encode(const py::object& row) {
     };
     try {
         if (PyDict_CheckExact(row.ptr())) return encode_fields(row);
-        const py::object reader = call_with(fields_for_, py::type::handle_of(row));
+        const py::object reader = fields_for_(py::type::handle_of(row));
         if (reader.is_none()) return {};
         const py::object content = content_by(reader, row.ptr());
         return PyDict_CheckExact(content.ptr()) ? encode_fields(content) : py::object();

@@ -50,8 +50,7 @@ SendArguments::SendArguments(PyObject* const* args, Py_ssize_t count, PyObject* 
         if (position == count_) {
             py::list known;
             for (const char* one : names_) known.append(one);
-            call_with(from_package("refuse_keyword"), "Producer.send",
-                      py::handle(name), known);
+            from_package("refuse_keyword")("Producer.send", py::handle(name), known);
         }
         if (position == count_ || position < count) {
             PyErr_Format(PyExc_TypeError, "send() got multiple values for argument %R", name);
@@ -62,7 +61,7 @@ SendArguments::SendArguments(PyObject* const* args, Py_ssize_t count, PyObject* 
     PyObject*& topic = given_[topic_at];
     if (topic != nullptr && !PyUnicode_Check(topic)) [[unlikely]] {
         // Borrowed: the result is the argument itself, or the name that a Topic holds for life.
-        topic = call_with(from_package("named"), py::handle(topic)).ptr();
+        topic = from_package("named")(py::handle(topic)).ptr();
     }
     if (topic == nullptr || !PyUnicode_Check(topic)) {
         PyErr_Format(PyExc_TypeError, "send() needs the name of a topic, a str%s%.100s",

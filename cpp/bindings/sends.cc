@@ -147,8 +147,8 @@ void bind_sends(py::module_& module) {
             const auto error = self.take_error();
             if (!error) return py::none();
             const py::object error_class =
-                call_with(from_package("error_class"), static_cast<int>(error->code));
-            return call_with(error_class, error->message);
+                from_package("error_class")(static_cast<int>(error->code));
+            return error_class(error->message);
         });
 }
 

@@ -8,11 +8,10 @@ namespace pabal::bindings {
 
 void raise(const Error& error) {
     if (is_left_behind()) raise_unusable("");
-    const py::object error_class =
-        call_with(from_package("error_class"), static_cast<int>(error.code));
+    const py::object error_class = from_package("error_class")(static_cast<int>(error.code));
     const py::object message =
         error.message.empty() ? py::object(py::none()) : py::object(py::str(error.message));
-    PyErr_SetObject(error_class.ptr(), call_with(error_class, message).ptr());
+    PyErr_SetObject(error_class.ptr(), error_class(message).ptr());
     throw py::error_already_set();
 }
 
@@ -78,8 +77,7 @@ std::int64_t integer_argument(PyObject* given, const char* name) {
         const long long value = PyLong_AsLongLongAndOverflow(given, &overflow);
         if (overflow == 0 && value >= 0) return value;
     }
-    return call_with(from_package("whole"), py::handle(given), name)
-        .cast<std::int64_t>();
+    return from_package("whole")(py::handle(given), name).cast<std::int64_t>();
 }
 
 Duration duration(double seconds) {

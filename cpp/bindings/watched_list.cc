@@ -48,15 +48,13 @@ bool may_hide_exceptions() {
 
 // Returns false if the method has raised an exception.
 bool notify(WatchedList* list, const char* method) {
-    PyObject* result = unless_interpreter_ends(
-        [&] { return PyObject_CallMethod(reinterpret_cast<PyObject*>(list), method, nullptr); });
+    PyObject* result = PyObject_CallMethod(reinterpret_cast<PyObject*>(list), method, nullptr);
     Py_XDECREF(result);
     return result != nullptr;
 }
 
 PyObject* watched_list_iterate(WatchedList* self) {
-    PyObject* thread = unless_interpreter_ends(
-        [] { return PyObject_CallMethodNoArgs(threading_module, current_thread_name); });
+    PyObject* thread = PyObject_CallMethodNoArgs(threading_module, current_thread_name);
     if (thread == nullptr) return nullptr;
     Py_XSETREF(self->thread, thread);
     auto* loop = reinterpret_cast<WatchedLoop*>(PyType_GenericAlloc(watched_loop_type, 0));

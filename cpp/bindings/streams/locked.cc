@@ -1,6 +1,7 @@
 #include "bindings/streams/locked.h"
 
-#include "bindings/released.h"
+#include <unistd.h>
+
 #include "os/threads.h"
 
 namespace py = pybind11;
@@ -14,18 +15,16 @@ class KeptThreadState {
 public:
     KeptThreadState() {
         os::adopt_program_signals();
-        unless_interpreter_ends(PyGILState_Ensure);
+        PyGILState_Ensure();
         state_ = PyEval_SaveThread();
     }
     ~KeptThreadState() {
         if (Py_IsInitialized() == 0) return;
-        unless_interpreter_ends([this] {
-            PyEval_RestoreThread(state_);
-            // Not with PyGILState_Release, which frees the state twice if a destructor takes the
-            // lock again, as that of gevent's hub does (CPython's gh-119585).
-            PyThreadState_Clear(state_);
-            PyThreadState_DeleteCurrent();
-        });
+        PyEval_RestoreThread(state_);
+        // Not with PyGILState_Release, which frees the state twice if a destructor takes the lock
+        // again, as that of gevent's hub does (CPython's gh-119585).
+        PyThreadState_Clear(state_);
+        PyThreadState_DeleteCurrent();
     }
 
 private:
@@ -39,7 +38,7 @@ Locked::Locked() {
     if (PyGILState_GetThisThreadState() == nullptr) {
         thread_local const KeptThreadState kept;
     }
-    state_ = unless_interpreter_ends(PyGILState_Ensure);
+    state_ = PyGILState_Ensure();
 }
 
 Locked::~Locked() {
@@ -50,7 +49,7 @@ std::shared_ptr<const py::object> shared_object(py::object object) {
     return {new py::object(std::move(object)), [](py::object* dropped) {
                 if (PyObject* last = dropped->release().ptr(); Py_IsInitialized() != 0) {
                     const Locked locked;
-                    unless_interpreter_ends([last] { Py_XDECREF(last); });
+                    Py_XDECREF(last);
                 }
                 delete dropped;
             }};

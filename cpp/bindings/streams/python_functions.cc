@@ -45,7 +45,7 @@ public:
         : label_(call.attr("label").cast<std::string>()),
           schema_(streams::with_meta(schema_from(call.attr("columns")))),
           is_passed_(schema_.size(), true),
-          run_(shared_object(call_with(call.attr("open")))) {
+          run_(shared_object(call.attr("open")())) {
         const auto record_columns = call.attr("record_columns").cast<std::vector<std::string>>();
         for (std::size_t index = 0; index < streams::meta::count; ++index) {
             is_passed_[index] = std::ranges::count(record_columns, schema_[index].name) > 0;

@@ -146,7 +146,7 @@ ScalarObjects::ScalarObjects(const columns::Type& type) : type_(type) {
     if (type.kind == date || type.kind == timestamp) {
         class_ = from_package(type.kind == date ? "InfiniteDate" : "InfiniteDatetime");
     }
-    if (!type.zone.empty()) zone_ = call_with(imported("zoneinfo", "ZoneInfo"), type.zone);
+    if (!type.zone.empty()) zone_ = imported("zoneinfo", "ZoneInfo")(type.zone);
 }
 
 py::object ScalarObjects::object(const columns::Column& column, std::size_t row) const {
@@ -217,7 +217,7 @@ py::object ScalarObjects::datetime_object(std::int64_t timestamp) const {
         date.year, date.month, date.day, second / 3600, second / 60 % 60, second % 60,
         static_cast<int>(time % microseconds_per_second),
         type_.form == columns::Form::local ? Py_None : PyDateTime_TimeZone_UTC, cls));
-    return zone_ && !is_infinite ? call_with(object.attr("astimezone"), zone_) : object;
+    return zone_ && !is_infinite ? object.attr("astimezone")(zone_) : object;
 }
 
 bool ScalarObjects::append(py::handle value, columns::Arena* arena, columns::Column* column) const {
@@ -276,7 +276,7 @@ std::int64_t ScalarObjects::timestamp_of(PyObject* datetime) const {
     if (zone == Py_None) return local;
     if (type_.form == columns::Form::local) refuse(datetime);
     if (zone == PyDateTime_TimeZone_UTC) return local;
-    const py::object offset = call_with(py::handle(datetime).attr("utcoffset"));
+    const py::object offset = py::handle(datetime).attr("utcoffset")();
     return local - (PyDelta_Check(offset.ptr()) ? timedelta_microseconds(offset.ptr()) : 0);
 }
 
