@@ -10,8 +10,7 @@ import struct
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-
-from typing_extensions import Self
+from typing import Self
 
 from support import batches
 

@@ -9,8 +9,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
-
-from typing_extensions import Self
+from typing import Self
 
 from benchmarks.servers import compiler_seconds, cpu_seconds
 from pabal._host import watchdog

@@ -20,7 +20,7 @@ b'tea'
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Unpack
 
 from pabal._base.local_clusters import Address
 from pabal._client.consuming.aio import Consumer
@@ -29,8 +29,6 @@ from pabal._queues.aio import Queue
 from pabal.admin._aio import Admin
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal.connect._aio import Worker
     from pabal.streams import Streams, StreamsSettings
     from pabal.streams._live.aio import AsyncRunning

@@ -184,8 +184,6 @@ class LinkedClusters(NamedTuple):
     link: Link
 
 
-# Pytest loads this plugin into every project of an environment, so it uses only what pytest 6.2 and
-# pluggy 1.0 offer: no stash, and hook wrappers of the older style.
 _clusters_of: WeakKeyDictionary[pytest.Item, list[Cluster]] = WeakKeyDictionary()
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 _EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
@@ -322,8 +320,7 @@ def pytest_configure(config: pytest.Config) -> None:
     keep_standard_error()  # Pytest does not capture during this hook.
     if _LikeKafkaFlag.give_back_paths(config.option):
         config.args = config.option.file_or_dir
-        if hasattr(config, "args_source"):  # Since pytest 7.2.
-            config.args_source = config.ArgsSource.ARGS
+        config.args_source = config.ArgsSource.ARGS
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
     pytest_load_initial_conftests(config, [])  # Pytest skips it if a conftest.py loads the plugin.

@@ -11,7 +11,7 @@ from pabal._cli import cli, lab
 from support.package import ROOT, tracked
 
 EXTRAS = runpy.run_path(str(ROOT / "cmake" / "extras.py"))
-OUTSIDE_THE_EXTRAS = {"ipython", "json", "numpy", "pydantic", "teapot", "tomli"}
+OUTSIDE_THE_EXTRAS = {"ipython", "json", "numpy", "pydantic", "teapot"}
 
 
 def name_of(requirement):

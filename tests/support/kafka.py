@@ -17,15 +17,12 @@ import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Self
 
 from pabal._host import watchdog
 from pabal.cluster._process import ServerProcess
 from support.node_host import NodeHost
 from support.tool_runner import ToolRunner
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 VERSION = "4.4.0"
 LOG4J_VERSION = "2.25.3"

@@ -15,10 +15,9 @@ import typing
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, Self
 
 from kio.serial import entity_reader, entity_writer
-from typing_extensions import Self
 
 from support.messages import layouts
 

@@ -1,18 +1,15 @@
 """Reads annotations that may name something which is imported only for type checkers.
 
-Since Python 3.14, such a name needs no quotes, and raises an error when it is read (PEP 649).
+Such a name needs no quotes, and raises an error when it is read (PEP 649).
 All annotations of that function or class are then returned as strings, as if they were quoted.
 """
 
 from __future__ import annotations
 
 import inspect
-import sys
+from annotationlib import Format
 from collections.abc import Callable
 from typing import Any
-
-if sys.version_info >= (3, 14):
-    from annotationlib import Format
 
 __all__ = ["UNRESOLVED", "annotations_of", "signature_of"]
 
@@ -25,9 +22,7 @@ def annotations_of(cls: type) -> dict[str, Any]:
     try:
         return inspect.get_annotations(cls)
     except UNRESOLVED:
-        if sys.version_info >= (3, 14):
-            return inspect.get_annotations(cls, format=Format.STRING)
-        raise
+        return inspect.get_annotations(cls, format=Format.STRING)
 
 
 def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
@@ -35,8 +30,6 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
     try:
         return inspect.signature(function, follow_wrapped=follow_wrapped)
     except UNRESOLVED:
-        if sys.version_info >= (3, 14):
-            return inspect.signature(
-                function, follow_wrapped=follow_wrapped, annotation_format=Format.STRING
-            )
-        raise
+        return inspect.signature(
+            function, follow_wrapped=follow_wrapped, annotation_format=Format.STRING
+        )

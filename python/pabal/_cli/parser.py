@@ -185,7 +185,7 @@ class CommandParser(argparse.ArgumentParser):
         return True
 
     def _check_value(self, action: argparse.Action, value: object) -> None:
-        self.suggest_on_error = False  # Since Python 3.15, argparse would suggest a name too.
+        self.suggest_on_error = False  # argparse would suggest a name too.
         try:
             super()._check_value(action, value)
         except argparse.ArgumentError as error:

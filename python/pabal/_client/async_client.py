@@ -8,15 +8,12 @@ import math
 from abc import abstractmethod
 from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from pabal._base.arguments import Connected
 from pabal._base.display import without_examples
 from pabal._base.guesses import guiding
 from pabal._client.running.loop_calls import LoopCalls
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 
 P = ParamSpec("P")

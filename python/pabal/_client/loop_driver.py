@@ -253,7 +253,7 @@ class TaskWorker:
             return self._has_failed
         # A task that is done has a stack only after an error. Asking for the error itself would
         # keep asyncio from logging it.
-        is_cancelling = hasattr(task, "cancelling") and task.cancelling() > 0
+        is_cancelling = task.cancelling() > 0
         return is_cancelling or task.cancelled() or (task.done() and bool(task.get_stack(limit=1)))
 
     def has_succeeded(self) -> bool:

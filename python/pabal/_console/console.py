@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self, Unpack
 
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
@@ -24,8 +24,6 @@ from pabal.errors import PabalError
 from pabal.registry._client import RegistryClient
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.settings import AdminSettings
     from pabal._console.local_cluster import Breakable
 

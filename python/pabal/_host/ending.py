@@ -119,7 +119,7 @@ def note(error: BaseException | None, text: str) -> None:
     >>> note(KeyboardInterrupt(), "the kettle is still on")
     """
     logging.getLogger("pabal").warning("%s", text)
-    if error is not None and hasattr(error, "add_note"):
+    if error is not None:
         error.add_note(text)
 
 
@@ -185,7 +185,7 @@ def interrupted_by_sigterm() -> AbstractContextManager[None]:
 def _uncaught() -> BaseException | None:
     if hasattr(sys, "ps1"):
         return None  # At a prompt, an exception only ended an earlier statement.
-    return getattr(sys, "last_exc", None) or getattr(sys, "last_value", None)
+    return getattr(sys, "last_exc", None)
 
 
 class _Exit:

@@ -1,6 +1,6 @@
 """Handlers of signals that hold for one block, and not in the child of a fork.
 
-A child has no run that a handler could end. And Python 3.13 may never call the handler in a child
+A child has no run that a handler could end. And Python may never call the handler in a child
 that another thread than the main one has forked, so that SIGTERM would not end it.
 """
 

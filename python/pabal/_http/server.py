@@ -23,7 +23,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, Self
 from urllib.parse import parse_qs, unquote
 
 from pabal._base.arguments import items, text, whole
@@ -34,9 +34,6 @@ from pabal._http.proxies import public_url_of
 from pabal._http.settings import demands_login
 from pabal._http.tls import server_tls
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = [
     "ANY_HOST",

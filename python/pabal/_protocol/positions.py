@@ -197,19 +197,10 @@ def parse_time(text: str, zone: tzinfo | None = None) -> datetime:
     >>> parse_time("2026-11-21 10:00", timezone.utc).isoformat()
     '2026-11-21T10:00:00+00:00'
     """
-    given = text
-    # Python 3.10 accepts no Z, no zone without minutes, and fractions of 3 or 6 digits only.
-    if match := re.fullmatch(
-        r"(.*[T ][\d:]+)(?:[.,](\d+))? ?(?:(Z)|([+-]\d\d):?(\d\d)?)?",
-        text,
-        re.ASCII | re.IGNORECASE,
-    ):
-        moment, fraction, utc, hours, minutes = match.groups()
-        text = f"{moment}.{fraction[:6]:0<6}" if fraction else moment
-        if utc or hours:
-            text += f"{hours or '+00'}:{minutes or '00'}"
+    # `fromisoformat` accepts no z, and no space between a fraction and the zone.
+    strict = re.sub(r" (?=Z$|[+-][\d:]+$)", "", text.upper())
     try:
-        parsed = datetime.fromisoformat(text)
+        parsed = datetime.fromisoformat(strict)
     except ValueError:
-        raise ValueError(f"invalid time {given!r}: expected e.g. 2026-11-21T10:00:00Z") from None
+        raise ValueError(f"invalid time {text!r}: expected e.g. 2026-11-21T10:00:00Z") from None
     return parsed.replace(tzinfo=zone) if parsed.tzinfo is None else parsed

@@ -6,7 +6,7 @@ import functools
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self, Unpack
 
 from pabal._base.arguments import GroupName, TopicName, either
 from pabal._base.duration import Duration, seconds
@@ -21,8 +21,6 @@ from pabal._queues.job import Job
 from pabal._queues.work import Poll, check_awaited, run_in_tasks
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.settings import QueueArguments
 
 # How long one poll of an iteration waits. It returns earlier when records arrive.

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Protocol
+from typing import Any, Literal, Protocol, Self
 
 from pabal._base.arguments import INT32, Connected, text
 from pabal._base.display import readable
@@ -16,9 +16,6 @@ from pabal._client.dead_letters.final_error import FinalError
 from pabal._client.running.failures import reason_of
 from pabal._core import AcquiredJob
 from pabal.errors import UnsupportedVersionError
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 Outcome = Literal["accepted", "released", "rejected"]
 

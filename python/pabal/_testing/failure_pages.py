@@ -27,8 +27,7 @@ def save_pictures(item: pytest.Item, clusters: Iterable[Cluster]) -> list[str]:
         if cache is None or cluster.is_closed or (number := next(_numbers)) > _MOST:
             continue
         try:
-            make_folder = getattr(cache, "mkdir", None) or cache.makedir  # As in pytest 6.
-            path = Path(make_folder("pabal"), f"{worker}-{number}.html")
+            path = Path(cache.mkdir("pabal"), f"{worker}-{number}.html")
             with cluster.console() as console:
                 lines.append(f"picture: {console.save(path, timeout=_SECONDS).as_uri()}")
         except Exception as error:

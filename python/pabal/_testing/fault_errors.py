@@ -42,14 +42,12 @@ def evidence_of(error: BaseException, may_raise: Sequence[type[BaseException]]) 
     from pabal.cluster._faults.application import StillRunningError
 
     stops = [getattr(sys.modules.get(module), name, ()) for module, name in _STOPS.items()]
-    # Before Python 3.11, asyncio has a TimeoutError of its own.
-    timeouts = [TimeoutError, getattr(sys.modules.get("asyncio"), "TimeoutError", ())]
     classes: dict[Evidence, Sequence[type | tuple[()]]] = {
         Evidence.CHECK: [AssertionError, pytest.fail.Exception],
         Evidence.DELIBERATE: [pytest.fail.Exception],
         Evidence.STOP: [*stops, *may_raise],
         Evidence.DECLARED: may_raise,
-        Evidence.TIMEOUT: timeouts,
+        Evidence.TIMEOUT: [TimeoutError],
         Evidence.STILL_RUNNING: [StillRunningError],
         Evidence.DISCONNECTED: [ConnectionError],
     }

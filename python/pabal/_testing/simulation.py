@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple, Self, TypeAlias
 
 from pabal._base.display import progress_line
 from pabal._base.duration import Duration, seconds
@@ -23,9 +23,6 @@ from pabal._base.real_time import is_readable_by, monotonic
 from pabal._host import watchdog
 from pabal._host.programs import native_program
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = [
     "HistoryEvent",

@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack
 
 from pabal._base.arguments import (
     INT32,
@@ -76,8 +76,6 @@ from pabal.admin._reset import Place
 from pabal.errors import ElectionNotNeededError
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.settings import AdminSettings
     from pabal.admin._links.creation import Patterns
     from pabal.admin._links.link import Link

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack
 
 from pabal._base.display import without_examples
 from pabal._base.local_clusters import Address
@@ -14,8 +14,6 @@ from pabal._client.running.loop_calls import LoopCalls, patience_after
 from pabal.admin import _admin as blocking_admin
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal._client.settings import AdminSettings
 
 P = ParamSpec("P")

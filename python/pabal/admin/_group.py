@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from pabal._base.arguments import (
     INT32,
@@ -36,9 +36,6 @@ from pabal._protocol.descriptions import (
 )
 from pabal.admin._reset import Place, new_offsets
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 

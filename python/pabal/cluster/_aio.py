@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Unpack
 
 from pabal._base.arguments import GroupName, TopicName
 from pabal._base.guesses import guiding
@@ -13,8 +13,6 @@ from pabal.admin._aio import Admin
 from pabal.cluster._backend import Backend
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal._client.settings import (
         AdminSettings,
         ConsumerArguments,

@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, get_args
 
 from pabal._base.arguments import (
     Connected,
@@ -35,8 +35,6 @@ from pabal.cluster._waiting import wait_until, wait_until_in_sync
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    from typing_extensions import Self, Unpack
 
     from pabal._client.consuming.consumer import Consumer
     from pabal._client.producing.producer import Producer

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from pabal._base.arguments import BrokerId, GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
@@ -35,8 +35,6 @@ from pabal.cluster.timeline import Timeline
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    from typing_extensions import Unpack
 
     from pabal._client.settings import SecuritySettings
     from pabal._console import Console

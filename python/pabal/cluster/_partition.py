@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import astuple
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, Unpack
 
 from pabal._base.guesses import guiding
 from pabal._protocol.descriptions import PartitionState
 
 if TYPE_CHECKING:
     import polars
-    from typing_extensions import Unpack
 
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows
     from pabal.tables._options import Filter, HeadOptions

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, cast, overload
+from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 
 from pabal._base.arguments import (
     INT32,
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
     from os import PathLike
 
     import polars
-    from typing_extensions import Unpack
 
     from pabal._client.producing.producer import Headers
     from pabal._client.serializing.serializers import Format, Serializer

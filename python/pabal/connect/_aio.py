@@ -6,7 +6,7 @@ import asyncio
 import functools
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from pabal._base.arguments import Connected
 from pabal._base.display import without_examples
@@ -14,9 +14,6 @@ from pabal._base.local_clusters import Address
 from pabal._client.loop_driver import in_thread
 from pabal._host.daemon_threads import in_daemon_thread
 from pabal.connect import _worker as blocking_worker
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from pabal import errors
 from pabal._base.arguments import (
@@ -45,9 +45,6 @@ from pabal.connect._status import (
 from pabal.connect._storage import STANDALONE, Storage
 from pabal.connect._verify.report import Verification
 from pabal.tables._rows.json_values import to_json
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 _LONGEST_KEYS = 200_000  # Bytes. All requests of a connector share one record.
 _READ_SECONDS = 1.0  # How often a wait asks the brokers, to notice that they are gone.

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from pabal import errors
 from pabal._base.arguments import TopicName
@@ -41,8 +41,6 @@ from pabal.connect._tasks.supervisor import Supervisor
 from pabal.connect._tasks.task import Host
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal._http.server import HttpServer
     from pabal._http.settings import HttpSettings
     from pabal.connect._config.options import ConnectorOptions

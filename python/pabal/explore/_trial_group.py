@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable
 from itertools import cycle, pairwise
 from types import TracebackType
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol, Self, Unpack
 
 from pabal._base.arguments import Connected, GroupName, TopicName, text, topic_names
 from pabal._base.display import COLORS, legend_below, plot_axes
@@ -18,7 +18,6 @@ from pabal._protocol.descriptions import TopicPartition
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from typing_extensions import Self, Unpack
 
     from pabal._client.consuming.consumer import Consumer
     from pabal._client.settings import ConsumerSettings

@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, Unpack
 from urllib.parse import SplitResult, quote, urlsplit
 
 from pabal._base.arguments import items, text, whole
@@ -22,8 +22,6 @@ from pabal.errors import PabalError
 
 if TYPE_CHECKING:
     from ssl import SSLContext
-
-    from typing_extensions import Unpack
 
 __all__ = ["RegisteredSchema", "RegistryClient", "RegistryError", "RegistryUnavailableError"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack
 
 from pabal import _core
 from pabal._base.arguments import TopicName, flag, topic_name
@@ -50,8 +50,6 @@ from pabal.tables._rows.row_types import RowType, row_type
 
 if TYPE_CHECKING:
     from types import UnionType
-
-    from typing_extensions import Unpack
 
     from pabal.registry._client import RegistryClient
     from pabal.streams._building.changes import StateChange

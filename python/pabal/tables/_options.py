@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict, TypeIs
 
 from pabal._base.guesses import hint
 
 if TYPE_CHECKING:
     import polars
-    from typing_extensions import TypeIs
 
     from pabal._base.arguments import GroupName
     from pabal._base.duration import Duration

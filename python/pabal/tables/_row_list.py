@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, SupportsIndex, overload
+from typing import TYPE_CHECKING, Any, SupportsIndex, Unpack, overload
 
 from pabal._base.display import html_table, text_table
 from pabal._base.guesses import guiding
@@ -19,7 +19,6 @@ from pabal.tables._rows.json_values import to_json
 
 if TYPE_CHECKING:
     import polars
-    from typing_extensions import Unpack
 
     from pabal.tables._reading.frame_reading import FrameReader
 

@@ -35,8 +35,7 @@ class Visit(typing.NamedTuple):
 # A missing name, a submodule that is not imported, and a class that is generic only in its stub.
 @pytest.fixture(params=["Guest", "xml.guests.Guest", "multiprocessing.Queue[int]"])
 def program(request, tmp_path):
-    future = "" if sys.version_info >= (3, 14) else "from __future__ import annotations"
-    (tmp_path / "program.py").write_text(future + PROGRAM.replace("UNUSABLE", request.param))
+    (tmp_path / "program.py").write_text(PROGRAM.replace("UNUSABLE", request.param))
     return runpy.run_path(str(tmp_path / "program.py"))
 
 

@@ -170,7 +170,7 @@ async def main(servers):
     try:
         await waits
     except asyncio.CancelledError as error:
-        print(ending.limit_after(error) == ending.BRIEF or sys.version_info < (3, 11))
+        print(ending.limit_after(error) == ending.BRIEF)
         raise
 
 signal.signal(signal.SIGINT, signal.default_int_handler)

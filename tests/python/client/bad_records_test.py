@@ -187,7 +187,6 @@ def test_records_that_a_signal_has_kept_from_the_program_come_again(
     assert committed(cluster, topic) == 3
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="exceptions have no notes")
 def test_the_traceback_says_how_to_skip_the_record(cluster, topic):
     topic.write([b"not JSON"])
     with cluster.consumer(topic, since="earliest", value_deserializer="json") as reader:

@@ -16,12 +16,11 @@ import socket
 import subprocess
 from abc import ABC, abstractmethod
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import psutil
 import psycopg
 import pymysql
-from typing_extensions import Self
 
 from pabal._base import real_time
 from pabal._host import watchdog

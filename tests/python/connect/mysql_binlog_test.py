@@ -7,10 +7,9 @@ created, and a row was inserted, updated and deleted.
 from __future__ import annotations
 
 import struct
+from compression import zstd
 from pathlib import Path
 from uuid import UUID
-
-import zstandard
 
 from pabal.connect._sources.mysql import binlog, transactions
 from pabal.connect._sources.mysql.gtids import MysqlPosition
@@ -57,7 +56,7 @@ def test_a_compressed_transaction_has_the_same_events() -> None:
         return event[:9] + struct.pack("<I", len(event)) + event[13:]
 
     # The last four events are those of a transaction. Within a payload, they have no checksums.
-    payload = zstandard.compress(b"".join(resized(event[:-4]) for event in EVENTS[-4:]))
+    payload = zstd.compress(b"".join(resized(event[:-4]) for event in EVENTS[-4:]))
     header = struct.pack("<IBIII2x", 0, 40, 1, 0, 0)
     compressed = resized(header + b"\0" + payload + bytes(4))
     assert list(binlog.parse([*EVENTS[:-4], compressed])) == list(binlog.parse(EVENTS))

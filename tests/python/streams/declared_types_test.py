@@ -24,8 +24,7 @@ class Tier(enum.Enum):
     GOLD = "gold"
 
 
-# In Debian 12's Python 3.11.2, a Flag drops unknown bits unless it is told otherwise.
-class Rights(enum.Flag, **({"boundary": enum.STRICT} if hasattr(enum, "STRICT") else {})):
+class Rights(enum.Flag):
     READ = 1
     WRITE = 2
 

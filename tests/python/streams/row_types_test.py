@@ -10,13 +10,12 @@ from collections import Counter, deque
 from dataclasses import dataclass, field, make_dataclass
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
-from typing import Annotated, Any, Literal, NamedTuple, NewType, Optional
+from typing import Annotated, Any, Literal, NamedTuple, NewType, NotRequired, Optional, TypedDict
 from uuid import UUID, uuid4
 
 import numpy
 import pydantic
 import pytest
-from typing_extensions import NotRequired, TypedDict
 
 from pabal.tables._rows.row_types import RowType, row_type, typed, untyped
 

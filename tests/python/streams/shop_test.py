@@ -167,7 +167,7 @@ def test_every_seed_gives_the_same_bytes(seeds: range) -> None:
 
 
 USES = """
-from typing_extensions import assert_type
+from typing import assert_type
 from pabal.streams import Stream, Table
 
 assert_type(orders.filter(col("amount") > 0).map(invoice), Stream[Invoice])

@@ -9,9 +9,7 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
-from typing import Any
-
-from typing_extensions import Self
+from typing import Any, Self
 
 from pabal._base.real_time import attempts, monotonic
 from pabal._host import watchdog

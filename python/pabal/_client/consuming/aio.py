@@ -10,7 +10,7 @@ import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable
 from contextvars import ContextVar
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
 from pabal._base.arguments import TopicName, either, named
 from pabal._base.display import without_examples
@@ -30,8 +30,6 @@ from pabal._host import ending
 from pabal._host.blocking import WouldBlock, without_blocking
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.running.plan import RunOptions
     from pabal._client.settings import ConsumerArguments
 

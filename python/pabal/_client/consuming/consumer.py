@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from pabal import _core
 from pabal._base.arguments import Connected, TopicName, either, is_address, named, topic_partition
@@ -45,8 +45,6 @@ from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
 from pabal._protocol.positions import Bound, Position, bound, position_in
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.running.plan import RunOptions
     from pabal._client.settings import ConsumerSettings
 

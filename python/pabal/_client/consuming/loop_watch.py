@@ -184,7 +184,7 @@ def _ends_a_handler(frame: FrameType) -> bool:
 
 
 def _is_in_for_statement(frame: FrameType) -> bool:
-    """Whether a ``for`` makes a step. Since Python 3.12, a comprehension shares the frame."""
+    """Whether a ``for`` makes a step. A comprehension shares the frame."""
     *earlier, step = (one.opname for one in _instructions_to(frame.f_code, frame.f_lasti))
     return step == "FOR_ITER" and "SWAP" not in earlier[-2:]
 

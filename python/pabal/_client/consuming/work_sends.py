@@ -56,7 +56,7 @@ class WorkSends:
     def offer(self) -> None:
         """Collect this task's sends, in case it polls through a task that it starts.
 
-        ``asyncio.wait_for(consumer.poll(), …)`` does that before Python 3.12.
+        ``asyncio.gather(consumer.poll(), …)`` does that.
         """
         unused = _Tracker()
         unused.is_offer = True

@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from pabal._base.arguments import Connected, TopicName, named, text
 from pabal._base.display import without_examples
@@ -28,8 +28,6 @@ from pabal._host import ending
 from pabal._protocol.partitions import OffsetAndMetadata
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.settings import ProducerArguments
 
 P = ParamSpec("P")

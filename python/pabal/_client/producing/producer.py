@@ -13,7 +13,7 @@ from contextvars import Context
 from datetime import datetime
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar, Unpack
 
 from pabal import _core
 from pabal._base.arguments import Connected, TopicName, items, named, text
@@ -40,8 +40,6 @@ from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal._host import ending
 
 if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
     from pabal._client.consuming.consumer import Consumer
     from pabal._client.settings import ProducerSettings
     from pabal._protocol.partitions import OffsetAndMetadata

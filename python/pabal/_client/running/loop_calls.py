@@ -29,7 +29,7 @@ _LEAST_SECONDS = 0.25  # For a call that notices the cancellation, such as a que
 
 def patience_after(error: BaseException | None) -> float:
     """Return how many seconds the end of a block waits for earlier calls, after this exception."""
-    is_timeout = isinstance(error, TimeoutError | asyncio.TimeoutError)
+    is_timeout = isinstance(error, TimeoutError)
     is_urgent = is_timeout or not isinstance(error, Exception | None)
     return ending.limit_after(error) if is_urgent else math.inf
 

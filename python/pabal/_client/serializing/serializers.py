@@ -138,7 +138,7 @@ def record_deserializer(
             failure = SerializationError(
                 topic, field, f"cannot be deserialized: {_reason(error)}", partition, offset
             )
-            if advice and hasattr(failure, "add_note"):  # Since Python 3.11.
+            if advice:
                 failure.add_note(advice)
             raise failure from error
 

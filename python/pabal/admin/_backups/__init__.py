@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 from datetime import date, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Unpack
 
 from pabal._base.arguments import flag
 from pabal._base.display import printable
@@ -18,8 +18,6 @@ from pabal.admin._backups.restoring import restore_into, time_limit
 from pabal.admin._backups.selection import Patterns, Selection
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal._client.settings import AdminSettings
 
 __all__ = ["BackupError", "Backups", "Report", "backup", "restore"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import Self
 
 from pabal._base.arguments import Connected, GroupName, items
 from pabal._base.duration import Duration, seconds
@@ -15,9 +15,6 @@ from pabal.cluster._faults.fault import call_text
 from pabal.cluster._faults.instance import Instance, Program, ending
 from pabal.cluster._faults.supervisor import ApplicationError, Supervisor
 from pabal.cluster._faults.target import FaultTarget
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = ["CLOSING_SECONDS", "Application", "StillRunningError", "supervisor_of"]
 

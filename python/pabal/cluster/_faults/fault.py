@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Self
 
 from pabal._base.arguments import Connected, id_of, named, whole
 from pabal._base.duration import Duration, seconds
@@ -14,8 +14,6 @@ from pabal._base.real_time import is_true_by, monotonic
 from pabal.cluster._faults.background import Background
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     from pabal import _core
 
 __all__ = ["Fault", "NeverFiredError", "Row", "call_text"]

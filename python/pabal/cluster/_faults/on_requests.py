@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import Any, TypedDict, Unpack
 
 from pabal import errors
 from pabal._base.arguments import INT32, BrokerId, GroupName, TopicName, flag, topic_name, whole
@@ -22,9 +22,6 @@ from pabal.cluster._faults.catalog import (
 from pabal.cluster._faults.fault import Fault, call_text
 from pabal.cluster._faults.requests import Requests, read_requests, trace_requests
 from pabal.cluster._faults.target import FaultTarget, client_fields, pattern
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 __all__ = [
     "Selection",

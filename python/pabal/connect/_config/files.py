@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-import sys
+import tomllib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from pabal._protocol.properties import read_properties, read_text
-from pabal.connect._api import ConfigError, require
+from pabal.connect._api import ConfigError
 from pabal.connect._config import fields
 from pabal.connect._config.worker_properties import (
     rest_properties,
@@ -88,10 +88,9 @@ def _read(path: Path, converters: dict[str, str], rest: dict[str, str]) -> dict[
 
 
 def _toml(text: str) -> dict[str, Any]:
-    toml = require("tomllib" if sys.version_info >= (3, 11) else "tomli", "tomli")
     try:
-        document = dict(toml.loads(text))
-    except toml.TOMLDecodeError as error:
+        document = tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
         if str(error).startswith(("Unescaped", "Invalid hex")):
             raise ConfigError(f"{error}; put a text with backslashes in single quotes") from None
         raise

@@ -134,7 +134,7 @@ class HttpSink(Sink):
                     allow_redirects=False,
                 ) as response:
                     body = (await response.content.read(_SHOWN_BYTES)).decode(errors="replace")
-            except (self._aiohttp.ClientError, asyncio.TimeoutError) as error:
+            except (self._aiohttp.ClientError, TimeoutError) as error:
                 # The text of some errors holds the URL.
                 reason = getattr(error, "strerror", None) or type(error).__name__
                 problem = f"{self._service()} did not answer: {reason}"

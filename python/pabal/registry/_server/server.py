@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterable
 from contextlib import ExitStack, closing
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from pabal._base.arguments import Connected, TopicName, text, topic_name
 from pabal._base.duration import Duration, seconds
@@ -16,9 +16,6 @@ from pabal._http.settings import of_server
 from pabal.registry._server.catalog import LEVELS, Catalog
 from pabal.registry._server.routes import routes
 from pabal.registry._server.store import Store
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = ["Registry"]
 

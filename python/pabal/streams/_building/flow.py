@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, Self, TypeVar
 
 from pabal._base.arguments import TopicName, mapping_of, text, topic_name
 from pabal._base.duration import Duration
@@ -28,8 +28,6 @@ from pabal.tables._rows.column_types import Type, hidden
 from pabal.tables._rows.row_types import row_type, typed
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     from pabal.streams._building.table import Table
     from pabal.streams._live.clients import Servers
 

@@ -134,7 +134,7 @@ class _Calls:
     async def _answer_in_time(self, arguments: tuple[Any, ...]) -> _Answer:
         try:
             return await asyncio.wait_for(self._answer(arguments), self._timeout)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return None, TimeoutError(
                 f"the call took longer than its timeout of {self._timeout:g} s"
             )

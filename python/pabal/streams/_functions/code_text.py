@@ -100,7 +100,7 @@ def _text(value: object, module: str | None, seen: set[int]) -> str:
 def _parts(value: object, module: str | None, seen: set[int]) -> list[object]:
     if isinstance(value, tuple):
         return list(cast("tuple[object, ...]", value))
-    if sys.version_info >= (3, 14) and isinstance(value, slice):  # Such as that of `text[:2]`.
+    if isinstance(value, slice):  # Such as that of `text[:2]`.
         return [value.start, value.stop, value.step]
     if isinstance(value, CodeType):
         return [value.co_code, value.co_names, value.co_consts]

@@ -8,7 +8,7 @@ from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Self, TypeVar
 
 from pabal import _core
 from pabal._base.arguments import Connected
@@ -20,9 +20,6 @@ from pabal.streams._drops import Drops
 from pabal.streams._live.running import ENDED, STOP_SECONDS, Running
 from pabal.streams._queries import Row, TableView
 from pabal.streams._times import Times
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = ["AsyncRunning", "AsyncTableView"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from pabal._base.local_clusters import (
     Address,
@@ -21,8 +21,6 @@ from pabal.errors import GroupIdNotFoundError
 from pabal.streams.settings import checked_settings
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     Servers = Address
 
 

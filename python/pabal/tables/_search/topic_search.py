@@ -8,7 +8,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, Unpack
 
 from pabal._base.arguments import (
     INT32,
@@ -37,8 +37,6 @@ from pabal.tables._search.reader import Reader
 from pabal.tables._search.report import Ending, Found, Report
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pabal.registry._client import RegistryClient
     from pabal.tables._expressions.expr import Expr
 

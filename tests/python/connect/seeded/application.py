@@ -8,11 +8,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import psycopg
 import pymysql
-from typing_extensions import Self
 
 from python.connect.databases import Server
 from python.connect.seeded.script import ANALYST, CATCH_UP, OPERATOR, Step

@@ -8,8 +8,7 @@ from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import MappingProxyType
-
-from typing_extensions import Self
+from typing import Self
 
 from python.connect.seeded.application import INTEGER, TEXT, Application, Table
 from python.connect.seeded.generator import Author, Statements, action

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Iterator
+from compression import zstd
 from dataclasses import dataclass
 from enum import IntEnum
 from uuid import UUID
 
-from pabal.connect._api import require
 from pabal.connect._sources.log_source import LogLost
 from pabal.connect._sources.mysql.table_map import TableMap
 from pabal.connect._sources.mysql.values import Reader, Unreadable, decompressed
@@ -182,7 +182,7 @@ def _unpacked(events: Iterable[bytes | None]) -> Iterator[bytes | None]:
 def _payload(reader: Reader) -> Iterator[bytes]:
     while reader.packed():  # Fields with the sizes and the algorithm, which is always zstd.
         reader.counted()
-    stream = require("zstandard", "zstandard").ZstdDecompressor().stream_reader(reader)
+    stream = zstd.ZstdFile(reader)
     while header := stream.read(_HEADER.size):
         yield header + stream.read(_HEADER.unpack(header)[3] - _HEADER.size)
 
