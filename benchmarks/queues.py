@@ -80,7 +80,7 @@ class Jobs:
         with ExitStack() as stack:
             workers = [stack.enter_context(self.worker()) for _ in functions]
             threads = stack.enter_context(ThreadPoolExecutor(len(workers)))
-            loops = list(map(partial(threads.submit, work), workers, functions))
+            loops = list(map(partial(threads.submit, work), workers, functions, strict=False))
             for worker in workers:
                 stack.callback(worker.stop)
             yield

@@ -27,7 +27,7 @@ def family_cpu_seconds(pid: int) -> float:
     try:
         ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]
         lists = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/children")]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return 0.0
     own = sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
     return own + sum(family_cpu_seconds(int(child)) for child in " ".join(lists).split())

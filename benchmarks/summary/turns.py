@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from benchmarks.options import Options
 from benchmarks.report import number
@@ -15,8 +15,6 @@ from benchmarks.servers import compiler_seconds, cpu_seconds
 
 PABAL = "pabal"
 WARM_SHARE = 0.05  # A JVM is warm when its compiler takes less of its processor time.
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -46,7 +44,7 @@ class Stage(ExitStack):
         self.row = ExitStack()  # For what must end with the current row.
         self._made: dict[object, object] = {}
 
-    def shared(self, make: Callable[..., T], *arguments: Any) -> T:
+    def shared[T](self, make: Callable[..., T], *arguments: Any) -> T:
         """Returns ``make(stage, *arguments)``, which is called only the first time."""
         if (make, arguments) not in self._made:
             self._made[make, arguments] = make(self, *arguments)

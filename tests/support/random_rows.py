@@ -9,7 +9,7 @@ import types
 import typing
 import uuid
 import zoneinfo
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 
 import numpy
@@ -51,7 +51,7 @@ class Level(enum.IntEnum):
     LOW = 1
 
 
-class Labelled(str, enum.Enum):
+class Labelled(str, enum.Enum):  # noqa: UP042 - Its str() is not its value.
     TEA = "tea"
 
     def __new__(cls, text):
@@ -79,7 +79,7 @@ class Pair(typing.NamedTuple):
 LETTERS = 'ab "\\/\b\f\n\r\t\0\x1f\x7f\x80é차\u2028\ufeff\uffff😀'
 NAMES = ["id", "at", "a", "b", "차", 'q"', "", "n" * 70, "partition", "offset", "timestamp", "key"]
 ZONES = [
-    *(None, timezone.utc, timezone(timedelta(hours=-3, seconds=1))),
+    *(None, UTC, timezone(timedelta(hours=-3, seconds=1))),
     *map(zoneinfo.ZoneInfo, ["Asia/Seoul", "Europe/Berlin", "UTC"]),
 ]
 ODD_VALUES = [

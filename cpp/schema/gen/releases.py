@@ -29,7 +29,7 @@ def outputs(path: Path) -> dict[str, str]:
                 continue
             first, last = map(releases.index, span.split(".."))
             fields = _ARRAYS[kind][1].format(*values, name=cpp_string(name), snake=snake(name))
-        except (ValueError, LookupError):
+        except ValueError, LookupError:
             raise TableError(path, number, "expected KIND NAME VALUE... FIRST..LAST") from None
         elements[kind].append(f"    {{{{{first}, {last}}}, {fields}}},")
     names = ", ".join(map(cpp_string, releases))

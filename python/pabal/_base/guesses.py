@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Callable, Collection, Iterable
 from importlib import import_module
 from types import ModuleType
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, cast
 
 from pabal._base.habits import LINES, SYNONYMS
 
@@ -22,8 +22,6 @@ __all__ = [
     "refuse_module_attribute",
 ]
 
-C = TypeVar("C", bound=type)
-F = TypeVar("F", bound=Callable[..., Any])
 
 _MOST_TYPOS = 2
 _OPERATORS = {"__getitem__": "is not subscriptable", "__contains__": "does not support 'in'"}
@@ -117,7 +115,7 @@ def refuse_module_attribute(module: str, known: Collection[str], name: str) -> N
     raise AttributeError(f"module {module!r} has no attribute {name!r}{way}", name=name)
 
 
-def checking_keywords(function: F, shown_as: str | None = None) -> F:
+def checking_keywords[F: Callable[..., Any]](function: F, shown_as: str | None = None) -> F:
     """Add a `hint` to the error of a function or method for an unknown keyword."""
     code = function.__code__
     arguments = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
@@ -136,7 +134,9 @@ def checking_keywords(function: F, shown_as: str | None = None) -> F:
     return cast(F, call)
 
 
-def guiding(*, unwrapped: Collection[str] = (), known_as: str | None = None) -> Callable[[C], C]:
+def guiding[C: type](
+    *, unwrapped: Collection[str] = (), known_as: str | None = None
+) -> Callable[[C], C]:
     """Return a class decorator that adds a `hint` to errors for unknown attributes and keywords.
 
     Type checkers do not see the ``__getattr__`` that it adds, so they still report both mistakes.

@@ -39,7 +39,7 @@ def delete_log_directories(directories: Iterable[Path]) -> None:
             file = locks.enter_context((directory / ".lock").open("a"))
             try:
                 _LOCK(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except (BlockingIOError, PermissionError):
+            except BlockingIOError, PermissionError:
                 raise PabalError(
                     f"nothing is deleted, because another broker uses {directory}: stop it first"
                 ) from None

@@ -75,7 +75,7 @@ def _warn_without_controller(admin: Client) -> None:
     """Only the active controller fences brokers, so without one, dead brokers look active."""
     try:
         requests.quorum.describe(admin)
-    except (ClusterAuthorizationFailedError, UnsupportedVersionError):
+    except ClusterAuthorizationFailedError, UnsupportedVersionError:
         return
     except KafkaError:
         message = "no active controller answers, so this may be out of date"

@@ -117,6 +117,6 @@ def _send(target: int, number: int) -> bool:
     """Send a signal, and return whether any process received it."""
     try:
         os.kill(target, number)
-    except (ProcessLookupError, PermissionError):
+    except ProcessLookupError, PermissionError:
         return False
     return True

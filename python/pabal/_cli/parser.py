@@ -83,10 +83,10 @@ class CommandParser(argparse.ArgumentParser):
         """The command lines that this command's help shows."""
         return EXAMPLES.get(self.prog, ())
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         """As in argparse, followed by the examples, which an epilog would rewrap."""
         examples = "".join(f"  {line}\n" for line in self.examples)
-        return super().format_help() + (examples and f"\nexamples:\n{examples}")
+        return super().format_help(formatter) + (examples and f"\nexamples:\n{examples}")
 
     def add_command(self, name: str, text: str) -> CommandParser:
         """Add a subcommand; ``text`` describes it in the list of commands and in its own help.

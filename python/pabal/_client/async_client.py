@@ -15,7 +15,6 @@ from pabal._base.display import without_examples
 from pabal._base.guesses import guiding
 from pabal._client.running.loop_calls import LoopCalls
 
-
 P = ParamSpec("P")
 T = TypeVar("T")
 Blocking = TypeVar("Blocking")

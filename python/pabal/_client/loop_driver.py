@@ -9,7 +9,7 @@ import os
 import weakref
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal import _core
 from pabal._client.steps import Listen, Steps, Uninterrupted
@@ -18,20 +18,19 @@ from pabal._host.daemon_threads import in_daemon_thread
 
 __all__ = ["LoopDriver", "TaskWorker", "Waiters", "call_listener", "in_thread", "outlast"]
 
-T = TypeVar("T")
 
 # How long a poll waits for a rebalance beyond its time-out. The listener may be waiting for a
 # lock that the caller of the poll holds.
 _LISTENER_SECONDS = 1.0
 
 
-def in_thread(call: Callable[[], T]) -> asyncio.Future[T]:
+def in_thread[T](call: Callable[[], T]) -> asyncio.Future[T]:
     """Start a blocking call in a thread of its own, so that it waits behind no other call."""
     context = contextvars.copy_context()
     return asyncio.wrap_future(in_daemon_thread(lambda: context.run(call)))
 
 
-async def outlast(future: asyncio.Future[T], action: str) -> T:
+async def outlast[T](future: asyncio.Future[T], action: str) -> T:
     """Await a future. A cancellation is raised when it has ended, or after `ending.limit_after`."""
     try:
         await asyncio.wait([future])
@@ -133,7 +132,7 @@ class LoopDriver:
         for alarm in self._alarms.values():
             alarm.close_from_any_thread()
 
-    async def run(self, steps: Steps[T]) -> T:
+    async def run[T](self, steps: Steps[T]) -> T:
         """Carry out a call. A cancellation ends it."""
         return await self._drive(steps, None)
 
@@ -163,7 +162,7 @@ class LoopDriver:
                 task.cancel()
         self._close_idle_alarms()
 
-    async def _drive(self, steps: Steps[T], deferred: list[asyncio.CancelledError] | None) -> T:
+    async def _drive[T](self, steps: Steps[T], deferred: list[asyncio.CancelledError] | None) -> T:
         try:
             seen = self._core.changes()
             need = next(steps)

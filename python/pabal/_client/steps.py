@@ -9,13 +9,12 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Generator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pabal import _core
 
 __all__ = ["LONGEST_WAIT", "Listen", "Steps", "Uninterrupted", "answer", "call_plain", "run_steps"]
 
-T = TypeVar("T")
 
 # Seconds after which a waiting call looks for work that the core does not announce: a due commit,
 # a lasting outage, or a topic that another thread has changed.
@@ -35,10 +34,10 @@ class Uninterrupted(NamedTuple):
 
 
 # A number asks for a wait until anything changes in the core, of at most so many seconds.
-Steps = Generator[float | Listen | Uninterrupted, None, T]
+type Steps[T] = Generator[float | Listen | Uninterrupted, None, T]
 
 
-def answer(call: _core.PendingCall[T]) -> Steps[T]:
+def answer[T](call: _core.PendingCall[T]) -> Steps[T]:
     """Return the result of a request."""
     while not call.done():
         yield LONGEST_WAIT
@@ -55,7 +54,7 @@ def call_plain(listener: Callable[[], object]) -> None:
         )
 
 
-def run_steps(
+def run_steps[T](
     core: _core.Consumer,
     steps: Steps[T],
     listen: Callable[[Callable[[], object]], None] = call_plain,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, NamedTuple, ParamSpec, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 from pabal._base import real_time
@@ -13,9 +13,6 @@ from pabal._console.source import Source
 from pabal._console.watch import Seen, Subject, Watch
 
 __all__ = ["ANY_SCREEN", "Screen", "Visit", "address"]
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 def address(*segments: object, **query: object) -> str:
@@ -66,7 +63,7 @@ class Visit:
         """Return this page's address with other parameters; None removes one."""
         return address(*self.segments, **{**self.query, **changes})
 
-    def get(self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> T:
+    def get[**P, T](self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> T:
         """Return the last value of a subject. Without one, the `panel` says why."""
         seen = self._look(what, args)
         value = seen.value_or(_Pending())
@@ -74,7 +71,7 @@ class Visit:
             self._outdated.append(seen)
         return value
 
-    def peek(self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> Seen[T]:
+    def peek[**P, T](self, what: Subject[P, T], /, *args: P.args, **_: P.kwargs) -> Seen[T]:
         """Return the last reading of a subject that a panel can do without."""
         return self._look(what, args)
 
@@ -90,7 +87,7 @@ class Visit:
         heading = title and tag("h2", title)
         return tag("section", heading, self._age(), body, class_=f"panel {kind}".strip())
 
-    def _look(self, what: Subject[..., T], args: tuple[object, ...]) -> Seen[T]:
+    def _look[T](self, what: Subject[..., T], args: tuple[object, ...]) -> Seen[T]:
         seen = self._watch.look(what, args, real_time.time_until(self._deadline))
         self.is_complete &= not seen.is_pending
         return seen

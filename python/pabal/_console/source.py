@@ -6,7 +6,7 @@ import copy
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from pabal._base.arguments import address_text
 from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
 __all__ = ["TIMEOUT", "Source"]
 
-T = TypeVar("T")
 
 TIMEOUT = 10.0  # Seconds for a call to the cluster.
 _CLIENT_ID = "pabal-console"
@@ -99,7 +98,7 @@ class Source:
         ordered = sorted(addresses, key=lambda address: fenced.get(address, False))
         self.connection["bootstrap_servers"] = ",".join(self._prefix + one for one in ordered)
 
-    def kept(self, make: Callable[[Source], T]) -> T:
+    def kept[T](self, make: Callable[[Source], T]) -> T:
         """Return the one result of ``make``, which must not wait. It is closed with the console."""
         with self._lock:
             self._check_open()

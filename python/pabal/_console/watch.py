@@ -14,7 +14,7 @@ from collections.abc import Callable, Generator, Hashable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, cast
 from weakref import WeakSet
 
 from pabal import errors
@@ -25,10 +25,6 @@ from pabal.admin._admin import Admin
 
 __all__ = ["EXPECTED", "Reading", "Seen", "Subject", "Watch", "progressive", "subject"]
 
-P = ParamSpec("P")
-Q = ParamSpec("Q")
-T = TypeVar("T")
-U = TypeVar("U")
 
 # Errors that say what is wrong with the cluster or the input. Any other is a bug.
 EXPECTED = (errors.PabalError, OSError, ValueError, ImportError)
@@ -52,22 +48,20 @@ _log = logging.getLogger("pabal.console")
 
 
 @dataclass(frozen=True)
-class Subject(Generic[P, T]):
+class Subject[**P, T]:
     """Something that pages show, and how often it is read; only once if ``every`` is None."""
 
-    read: Callable[..., Generator[T, None, None]]
+    read: Callable[..., Generator[T]]
     every: float | None
 
 
-def subject(
+def subject[**P, T](
     *, every: float | None
 ) -> Callable[[Callable[Concatenate[Reading, P], T]], Subject[P, T]]:
     """Make a subject of a function that returns an immutable value."""
 
     def decorate(read: Callable[Concatenate[Reading, P], T]) -> Subject[P, T]:
-        def once(
-            reading: Reading, /, *args: P.args, **kwargs: P.kwargs
-        ) -> Generator[T, None, None]:
+        def once(reading: Reading, /, *args: P.args, **kwargs: P.kwargs) -> Generator[T]:
             yield read(reading, *args, **kwargs)
 
         return Subject(once, every)
@@ -75,15 +69,15 @@ def subject(
     return decorate
 
 
-def progressive(
+def progressive[**P, T](
     *, every: float
-) -> Callable[[Callable[Concatenate[Reading, P], Generator[T, None, None]]], Subject[P, T]]:
+) -> Callable[[Callable[Concatenate[Reading, P], Generator[T]]], Subject[P, T]]:
     """Make a subject of a generator of results so far, which is closed when its page is."""
     return lambda read: Subject(read, every)
 
 
 @dataclass(frozen=True)
-class Seen(Generic[T]):
+class Seen[T]:
     """The last reading of a subject. A value outlasts an outage, but no other error."""
 
     value: T | None = None
@@ -140,11 +134,11 @@ class Reading:
         self._basis, self._kept_until = basis, now + _KEPT_SECONDS
         return True
 
-    def renewed(self, basis: object, read: Callable[[], U]) -> U:
+    def renewed[U](self, basis: object, read: Callable[[], U]) -> U:
         """Return the last value, or ``read()`` if that `is_stale`."""
         return read() if self.is_stale(basis) else cast("U", self.last.value)
 
-    def need(self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
+    def need[**Q, U](self, other: Subject[Q, U], /, *args: Q.args, **_: Q.kwargs) -> U:
         """Return the last value of another subject, or wait for its first; or raise its error."""
         seen = self._watch.look(other, args, TIMEOUT + 1)
         return seen.value_or(errors.RequestTimedOutError("the cluster does not answer"))
@@ -187,7 +181,7 @@ class Watch:
         """Whether an action was so recent that its effects may still be spreading."""
         return real_time.monotonic() < self._outdated_at + _HURRY_SECONDS
 
-    def look(self, what: Subject[..., T], args: tuple[object, ...], patience: float) -> Seen[T]:
+    def look[T](self, what: Subject[..., T], args: tuple[object, ...], patience: float) -> Seen[T]:
         """Return the last reading. Only the first after a `hurry` or at all is waited for."""
         with self._lock:
             entry = self._entries.get((what, args))
@@ -268,9 +262,7 @@ class Watch:
                 least = max(work * _REST_PER_WORK, reading.fetched_bytes / _BYTES_PER_SECOND)
                 self._rest(what.every, least, entry)
 
-    def _read(
-        self, what: Subject[..., Any], values: Generator[Any, None, None], entry: _Entry
-    ) -> None:
+    def _read(self, what: Subject[..., Any], values: Generator[Any], entry: _Entry) -> None:
         began_at = real_time.monotonic()
         try:
             with closing(values):

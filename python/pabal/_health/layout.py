@@ -234,7 +234,7 @@ def _reach(admin: Admin, deadline: float) -> ClusterDescription:
         began = real_time.monotonic()
         try:
             return admin.describe_cluster(timeout=max(left, 0.001) if is_last else wait)
-        except (errors.RequestTimedOutError, errors.BrokerNotAvailableError):
+        except errors.RequestTimedOutError, errors.BrokerNotAvailableError:
             was_refused = real_time.monotonic() - began < wait / 4
             if is_last or was_refused:
                 raise

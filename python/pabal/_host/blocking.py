@@ -8,11 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TypeVar
 
 __all__ = ["WouldBlock", "may_block", "without_blocking"]
 
-T = TypeVar("T")
 
 may_block = ContextVar("pabal_may_block", default=True)
 
@@ -24,7 +22,7 @@ class WouldBlock(BaseException):
         self.call = call
 
 
-def without_blocking(function: Callable[[], T]) -> T:
+def without_blocking[T](function: Callable[[], T]) -> T:
     """Call a function, which may raise `WouldBlock`."""
     token = may_block.set(False)
     try:

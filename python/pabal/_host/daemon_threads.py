@@ -8,9 +8,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class DaemonThreads:
@@ -28,7 +26,7 @@ class DaemonThreads:
     def __del__(self) -> None:
         self._inbox.put(None)
 
-    def submit(self, call: Callable[[], T], *, is_cancellable: bool = False) -> Future[T]:
+    def submit[T](self, call: Callable[[], T], *, is_cancellable: bool = False) -> Future[T]:
         """Return the future result of the call."""
         future: Future[T] = Future()
         if not is_cancellable:
@@ -55,7 +53,7 @@ class DaemonThreads:
         self._count = 0
 
 
-def in_daemon_thread(call: Callable[[], T]) -> Future[T]:
+def in_daemon_thread[T](call: Callable[[], T]) -> Future[T]:
     """Start a call in a thread of its own, and return its future, which cannot be cancelled."""
     with closing(DaemonThreads("pabal-aio")) as threads:
         return threads.submit(call)

@@ -8,16 +8,14 @@ from __future__ import annotations
 import os
 import socket
 import weakref
-from typing import TypeVar
 
 __all__ = ["keep_from_children"]
 
-S = TypeVar("S", bound=socket.socket)
 
 _kept: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 
 
-def keep_from_children(own: S) -> S:
+def keep_from_children[S: socket.socket](own: S) -> S:
     """Return the socket. In the child of a fork it will be neither bound nor connected.
 
     Examples

@@ -5,14 +5,12 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 
 from pabal._base.loaded import loaded
 from pabal._base.real_time import is_true_by, monotonic
 
 __all__ = ["are_threads", "give_way", "poll_aside", "refuse", "start_daemon", "wait_for"]
 
-T = TypeVar("T")
 
 _SLICE_SECONDS = 0.05
 
@@ -58,7 +56,7 @@ def wait_for(wait: Callable[[float], bool], seconds: float) -> bool:
     return wait(seconds)
 
 
-def poll_aside(poll: Callable[[Callable[[], bool]], T], goes_on: Callable[[], bool]) -> T:
+def poll_aside[T](poll: Callable[[Callable[[], bool]], T], goes_on: Callable[[], bool]) -> T:
     """Return ``poll(goes_on)``. Under gevent, ``poll`` runs in a real thread.
 
     ``goes_on`` is always called in the caller's greenlet.
@@ -78,7 +76,7 @@ def poll_aside(poll: Callable[[Callable[[], bool]], T], goes_on: Callable[[], bo
     return outcome
 
 
-def _outcome(poll: Callable[[Callable[[], bool]], T], is_over: threading.Event) -> T | Exception:
+def _outcome[T](poll: Callable[[Callable[[], bool]], T], is_over: threading.Event) -> T | Exception:
     try:
         return poll(lambda: not is_over.is_set())
     except Exception as error:  # gevent would print it.

@@ -120,7 +120,7 @@ class HttpClient:
             )
         try:
             return status, parse(bytes(content))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise ConnectionError(f"HTTP {status} without JSON") from None
 
     def _login(self, address: SplitResult) -> dict[str, str]:

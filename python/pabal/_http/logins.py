@@ -8,13 +8,12 @@ import os
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal._protocol.properties import read_properties, read_text
 
 __all__ = ["Logins", "basic_header"]
 
-T = TypeVar("T")
 
 _MAX_FILE_BYTES = 2**20
 # The forms of Jetty and htpasswd. Taken as it is, the hash would be the password.
@@ -104,7 +103,7 @@ def _digest(secret: str) -> bytes:
     return hashlib.sha256(secret.encode(errors="surrogatepass")).digest()
 
 
-def _reader(name: str, settings: Mapping[str, Any], read: Callable[[str], T]) -> Callable[[], T]:
+def _reader[T](name: str, settings: Mapping[str, Any], read: Callable[[str], T]) -> Callable[[], T]:
     path = os.path.abspath(settings[name])  # The working directory may change.
 
     def current() -> T:

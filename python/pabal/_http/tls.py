@@ -102,7 +102,7 @@ class Tls:
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         try:
             context.load_verify_locations(cadata="\n".join(_CERTIFICATE.findall(texts[name])))
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             raise ValueError(f"{name} {self._paths[name]} has no valid certificate") from None
 
     def _load_key(self, context: ssl.SSLContext) -> None:

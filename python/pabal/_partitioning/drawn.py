@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import TypeVar
 
 from pabal._partitioning.filling import Filling
 from pabal._partitioning.reports import saved_as
@@ -47,10 +46,7 @@ class Drawn:
         return saved_as(path, self, *more, svg=self.svg)
 
 
-D = TypeVar("D", bound=Drawn)
-
-
-def with_fillings(result: D, *fillings: Filling) -> D:
+def with_fillings[D: Drawn](result: D, *fillings: Filling) -> D:
     """Give a new result the keys that its drawing shows, and return it."""
     object.__setattr__(result, "_drawn_fillings", fillings)
     return result

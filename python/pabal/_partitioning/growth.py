@@ -142,7 +142,7 @@ def growth_of(tallied: Tally, before: int, after: int, partitioner: Choice) -> G
         pairs = [[changes.get(one) for one in side.identities] for side in (old, new)]
         outgoing, incoming = (own.__getitem__ for own in pairs)
     else:  # The rows are the same, and so are the scattered ones among them.
-        leaves = arrives = list(map(ne, old.partitions, new.partitions))
+        leaves = arrives = list(map(ne, old.partitions, new.partitions, strict=False))
         moves = Differences(old.keys, (old.partitions, new.partitions), leaves)
         outgoing = incoming = moves.of_row
     first, second = spread_of(old), spread_of(new)
@@ -170,7 +170,7 @@ def _with_moves(
     filling: Filling, side: Placed, moves: list[bool], pair_of: Callable[[int], Any], wording: str
 ) -> Filling:
     """Marks the rows that move. ``wording`` is a format for their old and new partition."""
-    moving, _ = side.totals(map(mul, side.loads, moves))
+    moving, _ = side.totals(map(mul, side.loads, moves, strict=False))
     bars = []
     for bar in filling.bars:
         keys = (

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from pabal.errors import OffsetNotAvailableError
 
 __all__ = ["with_cause"]
 
-E = TypeVar("E", bound=Exception)
 
 _TOO_FEW_IN_SYNC = (
     "A new leader finds the end of the committed records only when enough replicas are in sync: "
@@ -16,7 +13,7 @@ _TOO_FEW_IN_SYNC = (
 )
 
 
-def with_cause(error: E) -> E:
+def with_cause[E: Exception](error: E) -> E:
     """Return the error of a request for offsets, with the remedy if a new leader has refused it."""
     if isinstance(error, OffsetNotAvailableError):
         error.args = (f"{str(error).rstrip('.')}. {_TOO_FEW_IN_SYNC}",)

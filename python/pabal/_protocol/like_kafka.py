@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TypeVar
 
 __all__ = ["RELEASE_SETTING", "checked_like_kafka", "is_release_word", "like_kafka_of", "within"]
 
-T = TypeVar("T")
 
 RELEASE_SETTING = "pabal.like.kafka"
 
@@ -61,7 +59,7 @@ def checked_like_kafka(value: object) -> bool | str:
     raise ValueError(message)
 
 
-def within(outer: T, inner: T) -> T:
+def within[T](outer: T, inner: T) -> T:
     """Return the value that holds if ``inner`` overrides ``outer``: True keeps an outer release.
 
     Examples

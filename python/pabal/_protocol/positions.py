@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta, timezone, tzinfo
-from typing import Literal, TypeVar
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from typing import Literal
 
 from pabal._base.arguments import INT64, InvalidTextError, timestamp, whole
 from pabal._base.duration import duration_in
@@ -30,7 +30,6 @@ __all__ = [
     "timestamp_of",
 ]
 
-P = TypeVar("P")
 
 Position = Literal["earliest", "latest"] | int | str | date | timedelta
 Bound = Literal["earliest", "latest"] | int | datetime
@@ -115,7 +114,7 @@ def moment(given: date | timedelta, name: str) -> datetime:
     datetime.datetime(2026, 11, 21, 0, 0)
     """
     if isinstance(given, timedelta):
-        return datetime.fromtimestamp(max(0.0, since_1970() - given.total_seconds()), timezone.utc)
+        return datetime.fromtimestamp(max(0.0, since_1970() - given.total_seconds()), UTC)
     found = given if isinstance(given, datetime) else datetime.combine(given, time())
     timestamp(found, name)
     return found
@@ -152,7 +151,7 @@ def position_in(text: str) -> Bound | timedelta | None:
     return duration_in(text)
 
 
-def offsets_at(
+def offsets_at[P](
     place: Bound,
     starts: Mapping[P, int],
     ends: Mapping[P, int],

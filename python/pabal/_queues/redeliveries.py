@@ -7,13 +7,10 @@ delivery count, while the old leader refuses the decisions on them.
 from __future__ import annotations
 
 from itertools import islice
-from typing import TypeVar
 
 from pabal import _core
 from pabal._base.real_time import monotonic
 from pabal._queues.job import CODES, Decision, Job
-
-T = TypeVar("T")
 
 _MOST = 65_536
 _LIFETIME_SECONDS = 300.0
@@ -107,7 +104,7 @@ class Redeliveries:
         self._refused_before = self._refused_before[1], refused_count
 
 
-def _bounded(entries: dict[bytes, T]) -> dict[bytes, T]:
+def _bounded[T](entries: dict[bytes, T]) -> dict[bytes, T]:
     """Return the newer half if there are too many."""
     if len(entries) <= 2 * _MOST:
         return entries

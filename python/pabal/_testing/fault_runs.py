@@ -103,7 +103,7 @@ class _Listener:
         return True
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_runtest_call(self) -> Generator[None, object, None]:
+    def pytest_runtest_call(self) -> Generator[None, object]:
         yield
         self._has_body_ended = True
 
@@ -242,7 +242,7 @@ def _note_progress(run: Run, cluster: LocalBackend) -> None:
         for group in _requests.groups.list_all(admin):
             if any(is_selected(group.id, by=pattern) for pattern in run.groups):
                 run.is_behind = run.is_behind or is_behind(admin, group.id)
-    except (PabalError, TimeoutError):
+    except PabalError, TimeoutError:
         run.is_behind = True
 
 

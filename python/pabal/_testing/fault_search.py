@@ -40,7 +40,7 @@ class FaultSearch:
         self._verdict: Verdict | None = None
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # Each round gets the test's time limit anew.
-    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, None]:
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object]:
         """Search before the test's usual run."""
         options = None
         if self._run is None and all(
@@ -64,7 +64,7 @@ class FaultSearch:
             self._run = self._verdict = self._leak = None
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
-    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, None]:
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object]:
         """Set the faults for the body of the test only."""
         retired = [baseline.parts for baseline in self._clusters.retired]
         with nullcontext() if self._run is None else disturbing(item, self._run, retired):

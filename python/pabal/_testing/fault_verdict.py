@@ -121,7 +121,7 @@ def verdict_of(item: pytest.Item, options: SearchOptions, runner: _Runner) -> Ve
         return Verdict(str(error))
     except pytest.exit.Exception:
         raise
-    except (Exception, pytest.fail.Exception):  # An error in a hook would end pytest's run.
+    except Exception, pytest.fail.Exception:  # An error in a hook would end pytest's run.
         return Verdict(f"The search has ended with an error:\n{traceback.format_exc()}")
 
 

@@ -181,7 +181,7 @@ class SharedClusters:
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # Outside of the test's time limit.
     def pytest_runtest_protocol(
         self, item: pytest.Item, nextitem: pytest.Item | None
-    ) -> Generator[None, object, None]:
+    ) -> Generator[None, object]:
         """Let the workers of pytest-xdist take turns with a fixed port, and prepare for a fork."""
         if self._turn is None and hasattr(self._config, "workerinput") and self._is_exclusive(item):
             self._turn = os.open(self._config.rootpath, os.O_RDONLY)
@@ -200,7 +200,7 @@ class SharedClusters:
             self._turn = None
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_runtest_call(self) -> Generator[None, object, None]:
+    def pytest_runtest_call(self) -> Generator[None, object]:
         """End the faults that the body of a test has set, before its fixtures close clients."""
         baseline = self._own_baseline(self.options.of_cluster)
         earlier = [] if baseline is None else baseline.parts.fault_table.active()
@@ -344,7 +344,7 @@ class SharedClusters:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(
         self, fixturedef: object, request: pytest.FixtureRequest
-    ) -> Generator[None, Result[object], None]:
+    ) -> Generator[None, Result[object]]:
         """Note what a fixture that outlives the test does to the cluster."""
         # Outside a class, a class fixture ends with its test. pytest-django gives each test one.
         if isinstance(request.node, pytest.Item):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Concatenate, Unpack
 
 from pabal._base.display import without_examples
 from pabal._base.local_clusters import Address
@@ -16,13 +16,11 @@ from pabal.admin import _admin as blocking_admin
 if TYPE_CHECKING:
     from pabal._client.settings import AdminSettings
 
-P = ParamSpec("P")
-T = TypeVar("T")
 # How many calls of an `Admin` run at the same time.
 _MOST_ADMIN_CALLS = 8
 
 
-def _awaited(
+def _awaited[**P, T](
     method: Callable[Concatenate[Any, P], T],
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method of the blocking `Admin`, with the same arguments, as a coroutine."""
@@ -66,7 +64,7 @@ class Admin(AsyncClient[blocking_admin.Admin]):
         self._admins = [self._blocking]
         self._idle = [self._blocking]
 
-    def _borrowing(self, call: Callable[[blocking_admin.Admin], T]) -> T:
+    def _borrowing[T](self, call: Callable[[blocking_admin.Admin], T]) -> T:
         if self._is_closed:
             return call(self._blocking)
         try:

@@ -6,7 +6,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal._base.real_time import monotonic, since_1970
 from pabal._client import requests
@@ -34,9 +34,6 @@ class Closable(AbstractContextManager[Any], Protocol):
     """A client or a service."""
 
     def close(self) -> object: ...
-
-
-C = TypeVar("C", bound=Closable)
 
 
 class Backend(ABC):
@@ -141,11 +138,11 @@ class Backend(ABC):
         urls = (one.url for one in reversed(self.registries) if not one.is_closed)
         return next(urls, self._registry)
 
-    def adopt(self, client: C) -> C:
+    def adopt[C: Closable](self, client: C) -> C:
         """Return a new client. A backend may keep it, to close it with the cluster."""
         return client
 
-    def start_service(
+    def start_service[C: Closable](
         self, kind: Callable[..., C], user: str | None, options: Mapping[str, object]
     ) -> C:
         """Connect a worker or console, which is closed with the cluster."""

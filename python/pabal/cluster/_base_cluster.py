@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, get_args
+from typing import TYPE_CHECKING, Any, Self, Unpack, get_args
 
 from pabal._base.arguments import (
     Connected,
@@ -56,8 +56,6 @@ if TYPE_CHECKING:
     from pabal.streams import Streams
 
 __all__ = ["BaseCluster", "deadline_of"]
-
-T = TypeVar("T")
 
 
 @guiding(known_as="Cluster")
@@ -117,7 +115,7 @@ class BaseCluster(Connected):
         """
         try:
             return self._backend.client_settings(user, library, listener)
-        except (RuntimeError, ValueError):
+        except RuntimeError, ValueError:
             if user == "pabal" or user not in get_args(Library):
                 raise
             raise ValueError(f'there is no user {user}; write library="{user}"') from None
@@ -516,7 +514,7 @@ class BaseCluster(Connected):
             plan.run(throttle=throttle, timeout=timeout)
         return plan
 
-    def wait_until(
+    def wait_until[T](
         self, condition: Callable[[], T], *, what: str = "", timeout: Duration = 30.0
     ) -> T:
         """Return the result of ``condition`` as soon as it is true.

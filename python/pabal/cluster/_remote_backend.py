@@ -21,7 +21,7 @@ from pabal._client.read_only import check_may_change
 from pabal._client.requests.remote_cluster import RemoteCluster
 from pabal._protocol.descriptions import BrokerNode
 from pabal.admin._admin import Admin, client_of
-from pabal.cluster._backend import Backend, C, Closable
+from pabal.cluster._backend import Backend, Closable
 from pabal.cluster._client_settings import Library, Settings, login_of, settings_for
 from pabal.cluster._remote_broker import RemoteBroker
 from pabal.cluster._waiting import wait_for_brokers
@@ -174,7 +174,7 @@ class RemoteBackend(Backend):
 
         wait_for_brokers(self.running_brokers(), is_applied_by, what, deadline, is_brief=is_brief)
 
-    def adopt(self, client: C) -> C:
+    def adopt[C: Closable](self, client: C) -> C:
         self._clients.add(client)
         return client
 

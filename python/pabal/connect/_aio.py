@@ -6,7 +6,7 @@ import asyncio
 import functools
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 from pabal._base.arguments import Connected
 from pabal._base.display import without_examples
@@ -15,12 +15,10 @@ from pabal._client.loop_driver import in_thread
 from pabal._host.daemon_threads import in_daemon_thread
 from pabal.connect import _worker as blocking_worker
 
-P = ParamSpec("P")
-T = TypeVar("T")
 _CHECK_SECONDS = 0.05
 
 
-def _in_thread(
+def _in_thread[**P, T](
     method: Callable[Concatenate[Any, P], T],
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """Return a method as a coroutine. Any thread will do: a worker serves several at a time."""

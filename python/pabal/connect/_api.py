@@ -22,7 +22,7 @@ from collections.abc import (
     Set,
 )
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
 from pabal._base.libraries import library
 from pabal.connect._config.error import ConfigError as ConfigError
@@ -30,7 +30,6 @@ from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._repair.table_topics import TableTopics
 from pabal.connect._source_items import Headers as Headers
 from pabal.connect._source_items import Offset as Offset
-from pabal.connect._source_items import OffsetT as OffsetT
 from pabal.connect._source_items import SourceBatch as SourceBatch
 from pabal.connect._source_items import SourceItem as SourceItem
 from pabal.connect._source_items import SourceRecord as SourceRecord
@@ -167,7 +166,7 @@ class Connector:
         raise ConfigError(f"{cls.__name__} does not take the settings of {config.class_name}")
 
 
-class Source(Connector, ABC, Generic[OffsetT]):
+class Source[OffsetT](Connector, ABC):
     """Reads another system into topics, exactly once for ``read_committed`` consumers.
 
     Attributes

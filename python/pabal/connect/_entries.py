@@ -70,7 +70,7 @@ def entries_in(values: Mapping[bytes, bytes], topic: str) -> dict[str, Entry]:
             requests = json.loads(values.get(b"snapshots-" + name, "[]"))
             entry.snapshots = [SnapshotRequest(**request) for request in requests]
             entries[name.decode()] = entry
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             _log.warning("%s: skipping %r, which pabal did not write", topic, key)
     return entries
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Generic, TypeAlias, TypeVar
 
-OffsetT = TypeVar("OffsetT")
 Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
 
 
 @dataclass(slots=True)
-class SourceRecord(Generic[OffsetT]):
+class SourceRecord[OffsetT]:
     """A record that a source has read, and the offset that stands after it.
 
     Keys and values that are bytes, str or None are sent as they are, all others as JSON. The offset
@@ -34,7 +32,7 @@ class SourceRecord(Generic[OffsetT]):
 
 
 @dataclass(slots=True)
-class SourceBatch(Generic[OffsetT]):
+class SourceBatch[OffsetT]:
     """Many records, and the offset that stands after the last one. They are committed together.
 
     All records get the same ``headers``. A batch without headers is sent fastest.
@@ -54,18 +52,18 @@ class SourceBatch(Generic[OffsetT]):
 
 
 @dataclass(slots=True)
-class Offset(Generic[OffsetT]):
+class Offset[OffsetT]:
     """Yielded by a source that has nothing to send, but has read up to this offset."""
 
     offset: OffsetT
 
 
 @dataclass(slots=True)
-class Gathered(Offset[OffsetT]):
+class Gathered[OffsetT](Offset[OffsetT]):
     """Consecutive records of a log and the offset after the last, which cost less as one item."""
 
     # For each changed row: its topic, and the key, value and headers of its records.
     rows: Sequence[tuple[str, Sequence[tuple[str | None, str | bytes | None, Headers | None]]]]
 
 
-SourceItem: TypeAlias = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None
+type SourceItem[OffsetT] = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None

@@ -276,7 +276,7 @@ def compare(
         names, counts, loads = first.keys, first.counts, first.loads
         homes = {rule: one.partitions for rule, one in placed.items()}
     base, *others = homes.values()
-    each: list[Iterable[bool]] = [map(ne, base, other) for other in others or [base]]
+    each: list[Iterable[bool]] = [map(ne, base, other, strict=False) for other in others or [base]]
     differs = list(reduce(partial(map, or_), each))
     differences = Differences(names, [homes[rule] for rule in rules.values()], differs)
     spreads = {rule: spread_of(one) for rule, one in placed.items()}

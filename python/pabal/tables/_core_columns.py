@@ -121,7 +121,7 @@ def _with_members(column: Any, kind: Type, convert: Callable[[Any, Type], Any]) 
     if kind.kind == "structure":
         if not kind.fields:
             return column
-        members = list(map(convert, column.flatten(), kind.columns.values()))
+        members = list(map(convert, column.flatten(), kind.columns.values(), strict=False))
         return pa.StructArray.from_arrays(members, list(kind.columns), mask=_mask(column))
     if pa.types.is_map(column.type):
         column = column.cast(pa.list_(column.type.field(0)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict, TypeIs
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeIs
 
 from pabal._base.guesses import hint
 
@@ -30,8 +30,8 @@ __all__ = [
     "is_of_polars",
 ]
 
-Condition: TypeAlias = "str | Expr | Callable[[Row], object] | None"
-Filter: TypeAlias = "Condition | polars.Expr"
+type Condition = str | Expr | Callable[[Row], object] | None
+type Filter = Condition | polars.Expr
 
 
 class HeadOptions(TypedDict, total=False):

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from typing import SupportsIndex, TypeAlias, TypeVar, overload
+from typing import SupportsIndex, overload
 
 __all__ = ["RowHeaders"]
 
-_Pair: TypeAlias = tuple[str, bytes | None]
-_T = TypeVar("_T")
+type _Pair = tuple[str, bytes | None]
 
 
 class RowHeaders(list[_Pair]):
@@ -26,7 +25,7 @@ class RowHeaders(list[_Pair]):
     @overload
     def get(self, name: str) -> bytes | None: ...
     @overload
-    def get(self, name: str, default: _T) -> bytes | _T | None: ...
+    def get[T](self, name: str, default: T) -> bytes | T | None: ...
     def get(self, name: str, default: object = None) -> object:
         """The value of the last header with this name, or ``default`` if there is none.
 

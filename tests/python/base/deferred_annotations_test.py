@@ -1,7 +1,6 @@
 """A user's annotations may name classes that are imported only for type checkers."""
 
 import runpy
-import sys
 from typing import Any
 
 import pytest

@@ -76,7 +76,7 @@ class Container:
                 return True
         except urllib.error.HTTPError as error:
             error.close()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass
         return False
 

@@ -3,7 +3,6 @@
 import asyncio
 import inspect
 import random
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice

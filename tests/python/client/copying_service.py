@@ -123,7 +123,7 @@ class Service:
                     try:
                         producer.abort_transaction()
                         print(json.dumps(dict.fromkeys(values, False)))
-                    except (pabal.errors.InvalidTxnStateError, RuntimeError):
+                    except pabal.errors.InvalidTxnStateError, RuntimeError:
                         print(json.dumps(dict.fromkeys(values, True)))
                     raise
 

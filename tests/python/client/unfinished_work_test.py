@@ -157,7 +157,7 @@ def test_a_listener_does_not_undo_a_transaction(cluster: pabal.Cluster, topic: s
 
 
 def test_a_generator_that_is_closed_has_not_failed(cluster: pabal.Cluster, topic: str) -> None:
-    def records() -> Generator[pabal.Record, None, None]:
+    def records() -> Generator[pabal.Record]:
         with cluster.consumer(topic, group=topic) as consumer:
             yield from consumer.read()
 

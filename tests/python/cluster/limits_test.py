@@ -1,7 +1,7 @@
 """A cluster keeps what it has acknowledged until someone sets a limit."""
 
 import stat
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
@@ -18,7 +18,7 @@ def retention(cluster):
 def test_a_temporary_cluster_keeps_old_records_but_not_offsets():
     with pabal.Cluster() as cluster:
         orders = cluster.create_topic("orders")
-        orders.write(["tea"], time=datetime(2013, 1, 1, tzinfo=timezone.utc))
+        orders.write(["tea"], time=datetime(2013, 1, 1, tzinfo=UTC))
         cluster.group("billing").reset(orders, to="earliest")
         cluster.clock.advance(days=8)
         assert (len(orders), list(cluster.groups())) == (1, [])

@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import confluent_kafka
 import pytest
@@ -197,7 +197,7 @@ def test_a_century_passes_on_three_brokers() -> None:
 
 
 def test_the_clock_ends_in_2262() -> None:
-    last = datetime(2262, 4, 1, tzinfo=timezone.utc).timestamp()
+    last = datetime(2262, 4, 1, tzinfo=UTC).timestamp()
     with small_cluster() as cluster:
         for share in (3, 2, 1):
             cluster.clock.advance((last - cluster.clock.timestamp() / 1000) / share)

@@ -4,7 +4,7 @@ import base64
 import json
 import shlex
 import uuid
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 
 import pytest
@@ -162,7 +162,7 @@ def test_avro_is_sent_and_edited_as_json(viewer, topic, registry):
     assert AvroDeserializer(registry=registry)(first.value) == {
         "id": 1,
         "price": Decimal("123456789012345678.10"),
-        "at": datetime(2026, 11, 21, 10, tzinfo=timezone.utc),
+        "at": datetime(2026, 11, 21, 10, tzinfo=UTC),
         "day": date(2026, 11, 21),
         "raw": b"\xff",
         "size": "L",

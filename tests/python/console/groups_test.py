@@ -1,7 +1,7 @@
 """The findings, and the pages of groups and transactions."""
 
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
@@ -185,7 +185,7 @@ def test_a_member_that_may_hang_is_watched_until_it_commits():
 
 def test_the_preview_spells_out_the_time(admin, viewer):
     admin.alter_group_offsets("kitchen", {("orders", 0): 4})
-    local = datetime(2026, 11, 21, 1, tzinfo=timezone.utc).astimezone()
+    local = datetime(2026, 11, 21, 1, tzinfo=UTC).astimezone()
     place = address("groups", "kitchen", "reset", to="2026-11-21T10:00+09")
     tree = viewer.page(place, f"Moves to {local:%Y-%m-%d %H:%M:%S %Z}")
     exec(tree.find(".//pre").text)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 
 import polars as pl
@@ -69,7 +69,7 @@ def test_mistakes(build, message):
 
 @pytest.mark.parametrize("size", ["4h", "1d"])
 def test_a_zone_that_skips_a_day_loses_no_row(size):
-    earlier = START - datetime(2011, 12, 28, tzinfo=timezone.utc)
+    earlier = START - datetime(2011, 12, 28, tzinfo=UTC)
     rows = [replace(row, at=row.at - earlier) for row in rows_of(0, 100, steps=(3600,))]
     found = counts(tumbling(size, time_zone="Pacific/Apia"), rows)
     assert sum(count for *_, count in found) == 100

@@ -4,7 +4,7 @@ import enum
 import json
 import pickle
 from dataclasses import dataclass, field, make_dataclass
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from typing import Annotated, Any, Literal
 from uuid import UUID, uuid4
@@ -170,7 +170,7 @@ def test_a_nested_model_is_validated_once_after_a_join_and_in_a_fold() -> None:
         marks: list[int]
 
         @pydantic.model_validator(mode="after")
-        def add_one(self) -> "Marks":
+        def add_one(self) -> Marks:
             self.marks.append(1)
             return self
 
@@ -208,7 +208,7 @@ def test_defaults_may_differ_from_call_to_call() -> None:
     @dataclass
     class Event:
         id: UUID = field(default_factory=uuid4)
-        day: date = field(default_factory=lambda: datetime.now(timezone.utc).date())
+        day: date = field(default_factory=lambda: datetime.now(UTC).date())
 
     app = program()
     app.stream("in", Event).select("id").to("out")

@@ -300,7 +300,7 @@ def test_a_join_sees_all_rows_of_an_aggregate_that_were_loaded_later(is_joined, 
 class Running:
     total: int = 0
 
-    def on_record(self, sale: Sale) -> "Total":
+    def on_record(self, sale: Sale) -> Total:
         self.total += sale.id
         return Total(sale.id, self.total)
 

@@ -7,7 +7,7 @@ import json
 import re
 import runpy
 from collections import Counter
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import cache
 from pathlib import Path
@@ -26,7 +26,7 @@ nexmark = SimpleNamespace(
     **runpy.run_path(str(Path(__file__).parents[3] / "docs" / "examples" / "nexmark.py"))
 )
 
-START = datetime(2025, 3, 1, 23, 59, tzinfo=timezone.utc)
+START = datetime(2025, 3, 1, 23, 59, tzinfo=UTC)
 NOW = "2026-01-01T00:00"
 PARTITIONS = {"persons": 2, "auctions": 3, "bids": 4, "labels": 2}
 LABELS = {key: f"label {key}" for key in range(0, 10_000, 82)}

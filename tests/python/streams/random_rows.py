@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from random import Random
 
 import polars
 
 from pabal.streams import Streams, TestDriver
 
-START = datetime(2026, 3, 20, tzinfo=timezone.utc)
+START = datetime(2026, 3, 20, tzinfo=UTC)
 
 
 @dataclass

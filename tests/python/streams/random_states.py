@@ -9,7 +9,7 @@ import math
 import uuid
 from collections import Counter, OrderedDict, UserList, defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from random import Random
 from typing import Any, NamedTuple, TypedDict
@@ -17,7 +17,7 @@ from zoneinfo import ZoneInfo
 
 import pydantic
 
-NOON = datetime(2026, 7, 1, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 7, 1, 12, tzinfo=UTC)
 
 
 class Size(enum.Enum):

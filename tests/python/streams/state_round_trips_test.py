@@ -79,7 +79,7 @@ def outcome_of(random: Random, step: str) -> str:
         else:
             kind = random_states.kind(random, 2)
         program = program_of(kind, step, failures)
-    except (TypeError, pydantic.PydanticUserError):
+    except TypeError, pydantic.PydanticUserError:
         return "refused"
     wanted, test, sent = in_python(kind, rows), TestDriver(program), 0
     while sent < len(rows):

@@ -2,13 +2,13 @@
 
 import time
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
 from pabal.streams import Streams, StreamsError, TestDriver, col, from_epoch, record, tumbling
 
-TEN = datetime(2026, 1, 1, 10, tzinfo=timezone.utc)
+TEN = datetime(2026, 1, 1, 10, tzinfo=UTC)
 SECONDS = int(TEN.timestamp())
 
 

@@ -6,7 +6,7 @@ import sys
 import zoneinfo
 from bisect import bisect_left
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
@@ -38,7 +38,7 @@ def moments(zone):
         return datetime.fromtimestamp(second, zone).utcoffset()
 
     for year in YEARS:
-        first = int(datetime(year, 1, 1, tzinfo=timezone.utc).timestamp())
+        first = int(datetime(year, 1, 1, tzinfo=UTC).timestamp())
         for half in (range(start, start + 183 * DAY) for start in (first, first + 183 * DAY)):
             yield half.start
             if (earlier := offset(half[0])) != offset(half[-1]):
@@ -54,7 +54,7 @@ def compare(zone):
     program.stream("in", Row).select(**columns).to("out")
     driver = streams.TestDriver(program)
     times = [datetime.fromtimestamp(second, zone) for second in moments(zone)]
-    driver.send("in", *(Row(one.astimezone(timezone.utc)) for one in times))
+    driver.send("in", *(Row(one.astimezone(UTC)) for one in times))
     for time, row in zip(times, driver.read("out"), strict=True):
         expected = {"text": time.strftime(FORMAT), "back": time.replace(fold=0).timestamp()}
         assert row == expected, (zone, row, expected)

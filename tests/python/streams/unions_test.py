@@ -4,7 +4,7 @@ import enum
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, field, make_dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Annotated, Literal, TypedDict, Union
 
@@ -189,7 +189,7 @@ def test_stored_rows_get_the_default_of_a_new_field():
         (7, "7"),
         (2**62 + 1, 0.1),
         (b"\xff", "/w=="),
-        (Decimal("1.10"), datetime(2026, 1, 1, 0, 0, 0, 1, timezone.utc)),
+        (Decimal("1.10"), datetime(2026, 1, 1, 0, 0, 0, 1, UTC)),
         (Event("x"), True),
         (float("inf"), "null"),
     ],

@@ -1,6 +1,6 @@
 """The bounds of windows have a zone only if the times of their rows have one."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -8,7 +8,7 @@ from pabal.streams import col, session, tumbling
 from pabal.streams._building import flow
 
 NOON = datetime(2026, 1, 31, 12)
-IN_UTC = NOON.replace(tzinfo=timezone.utc)
+IN_UTC = NOON.replace(tzinfo=UTC)
 HOURS = tumbling(3600)
 
 

@@ -3,7 +3,7 @@
 import io
 import json
 import random
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from typing import Any
 
@@ -47,7 +47,7 @@ def test_inference_agrees_with_polars(topic: Topic) -> None:
 def test_a_frame_has_the_records_of_read(wide: Topic) -> None:
     wide.write([{"k": n % 9, "at": n * 7 % 20 * 1000} for n in range(80)], key="k", time="at")
     wide.write([None], keys=[3])
-    since, until = (datetime.fromtimestamp(one, timezone.utc) for one in (5, 15))
+    since, until = (datetime.fromtimestamp(one, UTC) for one in (5, 15))
     options: Any
     for options in (
         {},
@@ -154,7 +154,7 @@ def test_types_that_polars_lacks(topic: Topic) -> None:
         topic.to_polars(columns=["wei"])
     with pytest.warns(RuntimeWarning, match=r"column 'at' is in UTC"):
         frame = topic.to_polars(metadata=False, schema={"wei": str})
-    assert frame.rows() == [([datetime.fromtimestamp(0, timezone.utc)], str(2**130))]
+    assert frame.rows() == [([datetime.fromtimestamp(0, UTC)], str(2**130))]
 
 
 def test_the_limit_on_fields_allows_wide_records(

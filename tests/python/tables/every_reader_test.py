@@ -7,7 +7,7 @@ import json
 import pickle
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import cache
@@ -74,7 +74,7 @@ def plain_row(n: int) -> dict[str, Any]:
 
 
 def typed_row(n: int) -> dict[str, Any]:
-    times = {"day": date(2026, 1, n), "at": NOON.replace(microsecond=n, tzinfo=timezone.utc)}
+    times = {"day": date(2026, 1, n), "at": NOON.replace(microsecond=n, tzinfo=UTC)}
     return {**plain_row(n), **times, "price": Decimal(f"{n}.50"), "photo": bytes([255, n])}
 
 
@@ -273,7 +273,7 @@ class Seat:
 
 KEYS = [
     *("", "null", "a,b", 7, -(2**70), 0.1, True, b"\xff", Decimal("9.50"), UUID(int=7)),
-    *(date(2026, 1, 2), time(9, 30), timedelta(seconds=1.5), NOON, NOON.astimezone(timezone.utc)),
+    *(date(2026, 1, 2), time(9, 30), timedelta(seconds=1.5), NOON, NOON.astimezone(UTC)),
     *(np.datetime64("2026-03-01T10:00:00.5", "ns"), np.datetime64(1, "ns"), np.int64(8)),
     *(Size.LARGE, Seat("b", 3), ("é", 4), {"at": NOON, "id": None}, {"id": {"a": [1]}}),
 ]
@@ -334,7 +334,7 @@ def test_the_field_of_a_deserializer_comes_before_the_stored_one(topic: Topic) -
         ({"type": "string", "logicalType": "uuid"}, "", ""),
         ("bytes", "\xff", b"\xff"),
         (MONEY, "\1", Decimal("0.01")),
-        (INSTANT, 0, datetime.fromtimestamp(0, timezone.utc)),
+        (INSTANT, 0, datetime.fromtimestamp(0, UTC)),
         ({"type": "array", "items": DATE}, [0], [date(1970, 1, 1)]),
         ({"type": "map", "values": "int"}, {"a": 1}, {"a": 1}),
     ],

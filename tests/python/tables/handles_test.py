@@ -1,7 +1,7 @@
 """Getting a topic, also from an address, and changing it through its handle."""
 
 import io
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -148,7 +148,7 @@ def test_a_partition_reads_its_own_records(wide: Topic) -> None:
 
 
 def test_rows_can_share_a_timestamp(topic: Topic) -> None:
-    topic.write([{"cups": 1}, "tea"], time=datetime.fromtimestamp(1000, timezone.utc))
+    topic.write([{"cups": 1}, "tea"], time=datetime.fromtimestamp(1000, UTC))
     assert [row.timestamp for row in topic] == [1_000_000] * 2
 
 

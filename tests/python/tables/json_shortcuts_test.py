@@ -11,7 +11,7 @@ import threading
 import uuid
 import warnings
 from collections.abc import Iterable
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Annotated
 
@@ -179,7 +179,7 @@ def test_lists_and_iterators_store_the_same(cluster, seed):
     "row",
     [
         {"id": "ann", "cups": [1, 2.5, None], "shop": {"city": "서울", "open": True}},
-        {"id": 7, "at": datetime.now(timezone.utc), "of": uuid.uuid4(), "sum": Decimal("9.50")},
+        {"id": 7, "at": datetime.now(UTC), "of": uuid.uuid4(), "sum": Decimal("9.50")},
         {"id": 7, "missing": float("nan"), "size": random_rows.Size.LARGE, "offset": 2**70},
         *(kind(id="ann", at=date.min) for kind in random_rows.CLASSES),
     ],

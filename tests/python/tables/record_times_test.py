@@ -4,7 +4,7 @@ import json
 import subprocess
 import sys
 import time
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 
 import polars as pl
 import pytest
@@ -33,7 +33,7 @@ def given(request, tmp_path):
 
 
 def test_an_expired_time_is_refused(weekly, given):
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     times = [now, now - timedelta(days=6), now - timedelta(days=8), now]
     with pytest.raises(ValueError, match=r"index 2 .* retention of weekly.*check_times") as raised:
         weekly.write(given(times), time="at")

@@ -2,7 +2,7 @@
 
 import random
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -54,7 +54,7 @@ def test_choices_agree_with_a_list(wide: Topic) -> None:
     assert sorted(rows.values, key=lambda row: row["n"]) == written
     for _ in range(12):
         low, high, part = draw.randrange(30), draw.randrange(20, 60), draw.randrange(4)
-        since, until = (datetime.fromtimestamp(one, timezone.utc) for one in (low, high))
+        since, until = (datetime.fromtimestamp(one, UTC) for one in (low, high))
         choices: list[tuple[dict[str, Any], list[Any]]] = [
             ({"since": low, "until": high}, [r for r in rows if low <= r.offset < high]),
             ({"since": since, "until": until}, [r for r in rows if low <= r["at"] / 1000 < high]),

@@ -4,7 +4,7 @@ import json
 import math
 import random
 from collections.abc import Callable
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -154,7 +154,7 @@ def test_arrow(topic: Topic) -> None:
 
 
 def test_dicts_keep_the_types_that_json_lacks(topic: Topic) -> None:
-    row = {"at": datetime.now(timezone.utc), "wait": timedelta(1.5), "raw": [b"\0"], "n": 2**70}
+    row = {"at": datetime.now(UTC), "wait": timedelta(1.5), "raw": [b"\0"], "n": 2**70}
     rows = [row | {"price": Decimal(price)} for price in ("1.5", "2.25")]
     topic.write(rows)
     assert topic.to_arrow(metadata=False).to_pylist() == rows
@@ -180,10 +180,10 @@ def test_all_sources_give_the_same_keys_and_times(
     "cells",
     [
         [date(2026, 1, 31), datetime(2026, 1, 31, 9)],
-        [datetime(2026, 1, 31), datetime(2026, 1, 31, tzinfo=timezone.utc)],
+        [datetime(2026, 1, 31), datetime(2026, 1, 31, tzinfo=UTC)],
         [{"at": [date(2026, 1, 31)]}, {"at": [datetime(2026, 1, 31, 9)]}],
         [date(2026, 1, 31), 7],
-        [time(9, tzinfo=timezone.utc)],
+        [time(9, tzinfo=UTC)],
         ["tea", b"mate"],
         [1, "many"],
         [2**70],

@@ -1,6 +1,6 @@
 """What is planned once for a schema or a message type holds for each of its values."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pyarrow as pa
 import pytest
@@ -50,7 +50,7 @@ def test_one_time_with_nanoseconds_widens_its_column(cluster, topic):
     visit = message_factory.GetMessageClass(added.message_types_by_name["Visit"])
     serializer = ProtobufSerializer(visit, registry=cluster.registry().url)
     topic.write([visit(at={"seconds": -1, "nanos": 5000}), visit()], value_serializer=serializer)
-    moment = datetime(1969, 12, 31, 23, 59, 59, 5, timezone.utc)
+    moment = datetime(1969, 12, 31, 23, 59, 59, 5, UTC)
     assert topic.read().values == [{"at": moment}, {"at": None}]
     assert topic.to_arrow()["at"].type == pa.timestamp("us", "UTC")
     topic.write([visit(at={"nanos": 7})], value_serializer=serializer)

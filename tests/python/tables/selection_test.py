@@ -2,7 +2,7 @@
 
 import operator
 import random
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -82,7 +82,7 @@ def test_times_of_other_producers_are_compared_as_times(cluster: Cluster, topic:
     schema = {"type": "record", "name": "Visit", "fields": [at, {"name": "key", "type": "int"}]}
     avro = AvroSerializer(schema, registry=cluster.registry().url, subject="Visit")
     topic.write([{"at": "2024-01-01T18:00:00+09:00"}, {"at": "2024-01-01T15:00:00Z"}])
-    visits = [{"at": TIMES[index].replace(tzinfo=timezone.utc), "key": 1} for index in (1, 3)]
+    visits = [{"at": TIMES[index].replace(tzinfo=UTC), "key": 1} for index in (1, 3)]
     topic.write(visits, value_serializer=avro)
     for where, offsets in ("at > '2024-01-01 12:00'", [1, 3]), ("at == '2024-01-01 09:00'", [0, 2]):
         assert [row.offset for row in topic.read(where)] == offsets

@@ -2,7 +2,7 @@
 
 import json
 import random
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 
 import polars as pl
@@ -32,7 +32,7 @@ SALE = record(
 ROW = {
     "cups": 2,
     "day": date(2026, 1, 31),
-    "at": datetime(2026, 1, 31, 9, tzinfo=timezone.utc),
+    "at": datetime(2026, 1, 31, 9, tzinfo=UTC),
     "price": Decimal("9.50"),
 }
 LINE = '{"cups":2,"day":"2026-01-31","at":"2026-01-31T09:00:00Z","price":"9.50"}'

@@ -3,7 +3,7 @@
 import itertools
 import random
 import weakref
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 
 import polars as pl
 import pytest
@@ -149,7 +149,7 @@ def test_keys_are_paired_as_the_rows_come(topic):
 def test_times_come_from_the_rows_or_the_caller(topic):
     topic.config["retention.ms"] = -1
     topic.write(({"at": n} for n in range(3)), time="at")
-    topic.write(({"at": n} for n in range(2)), time=datetime.fromtimestamp(1, timezone.utc))
+    topic.write(({"at": n} for n in range(2)), time=datetime.fromtimestamp(1, UTC))
     assert sorted(row.timestamp for row in topic) == [0, 1, 2, 1000, 1000]
 
 
@@ -183,7 +183,7 @@ def test_any_error_of_the_generator_says_how_many_rows_were_sent(topic, error):
 
 @pytest.mark.filterwarnings("error")
 def test_one_time_for_all_rows_is_not_taken_for_an_expired_one(topic):
-    assert topic.write(({"n": n} for n in range(3)), time=datetime.now(timezone.utc)) == 3
+    assert topic.write(({"n": n} for n in range(3)), time=datetime.now(UTC)) == 3
 
 
 def test_a_small_topic_is_checked_whole_before_it_is_copied(cluster, topic):

@@ -7,7 +7,7 @@ import asyncio
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 import polars as pl
@@ -33,7 +33,7 @@ OPTIONS = {
     "--where": {"--filter", "--grep"},
     "--dry-run": {"--validate-only", "--check", "--execute"},
 }
-NOON = datetime(2026, 1, 1, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 1, 1, 12, tzinfo=UTC)
 
 
 @pytest.mark.parametrize("keyword", IDEAS)

@@ -9,7 +9,7 @@ import io
 import re
 from collections.abc import Callable, Iterator
 from contextlib import closing, redirect_stdout
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from unittest import mock
 from uuid import UUID
@@ -24,7 +24,7 @@ from pabal.streams import StreamsSettings
 from repo.surface.signatures import entry_points
 from support.clients_world import PATIENCE, fresh
 
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 AGES = [timedelta(days=days) for days in (6, 5, 1, 0)]
 
 

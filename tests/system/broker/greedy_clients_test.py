@@ -87,7 +87,7 @@ def greet(wire: Wire) -> bool:
     try:
         wire.post("api_versions", 0)
         return bool(wire.receive_frame())
-    except (Closed, ConnectionError):
+    except Closed, ConnectionError:
         return False
 
 

@@ -21,14 +21,12 @@ from http import HTTPStatus
 from http.client import HTTPConnection
 from multiprocessing import get_context
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
 import pabal
 from system.chaos.network import Network
-
-T = TypeVar("T")
 
 MANIFEST = Path(__file__).parents[3] / "docs/examples/container/kubernetes.yaml"
 SET = next(
@@ -78,12 +76,12 @@ class Site:
             table.writelines(f"{address:15} {key}\n" for key, address in self._addresses.items())
 
 
-def _run(scenario: Callable[..., T], *arguments: Any) -> T:
+def _run[T](scenario: Callable[..., T], *arguments: Any) -> T:
     with ExitStack() as stack:
         return scenario(Site(stack), *arguments)
 
 
-def on_site(scenario: Callable[..., T], *arguments: Any) -> T:
+def on_site[T](scenario: Callable[..., T], *arguments: Any) -> T:
     """Calls the scenario with a new site, in a process of its own."""
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         return pool.submit(_run, scenario, *arguments).result()

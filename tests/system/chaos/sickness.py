@@ -56,7 +56,9 @@ class Hosts:
             "node.id": str(host),
             "listeners": f"PLAINTEXT://{self._address(host)},CONTROLLER://{controllers[host]}",
             "controller.listener.names": "CONTROLLER",
-            "controller.quorum.voters": ",".join(map("{}@{}".format, SERVERS, controllers)),
+            "controller.quorum.voters": ",".join(
+                map("{}@{}".format, SERVERS, controllers, strict=False)
+            ),
             "log.dirs": str(self.data(host)),
             "min.insync.replicas": "2",
             "offsets.topic.num.partitions": "3",

@@ -66,7 +66,7 @@ def new_topic(cluster, config):
 def is_accepted(change, *arguments, **options):
     try:
         change(*arguments, **options)
-    except (errors.InvalidConfigError, errors.InvalidRequestError):
+    except errors.InvalidConfigError, errors.InvalidRequestError:
         return False
     return True
 

@@ -3,7 +3,7 @@
 import math
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 
 import pytest
@@ -50,7 +50,7 @@ FOLD = fold_call(Habits(), lambda total, _: total, row_type(int)).open()
 )
 def test_a_state_opens_with_its_types_and_containers(runner, stored):
     slot = runner.decode(stored)
-    state, new_year = slot.value, datetime(2026, 1, 1, tzinfo=timezone.utc)
+    state, new_year = slot.value, datetime(2026, 1, 1, tzinfo=UTC)
     lowest, total = {"tea": math.inf}, Decimal("9.50")
     assert state == Habits(deque([3, 4]), {1: deque([5])}, lowest, total, new_year)
     assert (state.recent.maxlen, state.by_cups[1].maxlen) == (2, 3)

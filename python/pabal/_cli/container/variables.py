@@ -127,7 +127,7 @@ def _unescaped(variable: str, value: str) -> str:
     line = re.sub(r"(\\\r?.)|\r\n?|\n", lambda found: found[1] or r"\n", value, flags=re.DOTALL)
     try:
         return _core.parse_properties(b"value=" + os.fsencode(line))["value"].strip()
-    except (PabalError, ValueError):
+    except PabalError, ValueError:
         raise PabalError(f"{variable} has an invalid escape: write a backslash as \\\\") from None
 
 
@@ -209,7 +209,7 @@ def _secret(variable: str, file: str, provided: str) -> str:
         return str(_SECRETS / file)
     try:
         return read_text(_SECRETS / file).strip()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise PabalError(
             f"{variable} must name a text file in {_SECRETS} that holds the password, and that "
             f"user {os.getuid()} can read"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal._base.arguments import INT32, text, whole
 from pabal._protocol.descriptions import TopicPartition
@@ -14,13 +14,11 @@ from pabal.errors import PabalError
 __all__ = ["read_partitions", "read_topics"]
 
 _Entry = dict[str, Any]
-_Key = TypeVar("_Key", bound=tuple[object, ...])
-_Value = TypeVar("_Value")
 
 
-def read_partitions(
-    path: str, example: str, value_of: Callable[[_Entry], _Value]
-) -> dict[TopicPartition, _Value]:
+def read_partitions[Value](
+    path: str, example: str, value_of: Callable[[_Entry], Value]
+) -> dict[TopicPartition, Value]:
     """The partitions of a file, each with what ``value_of`` takes from its entry.
 
     The message for an invalid file ends with ``example``.
@@ -41,13 +39,13 @@ def _partition_of(entry: _Entry) -> TopicPartition:
     return TopicPartition(*_topic_of(entry), whole(entry["partition"], "partition", 0, INT32))
 
 
-def _read(
+def _read[Key: tuple[object, ...], Value](
     path: str,
     example: str,
     field: str,
-    key_of: Callable[[_Entry], _Key],
-    value_of: Callable[[_Entry], _Value],
-) -> dict[_Key, _Value]:
+    key_of: Callable[[_Entry], Key],
+    value_of: Callable[[_Entry], Value],
+) -> dict[Key, Value]:
     content = read_text(path)
     try:
         return _values_in(_entries_in(json.loads(content), field), key_of, value_of)
@@ -65,9 +63,9 @@ def _entries_in(document: object, field: str) -> list[_Entry]:
             raise ValueError(f'no list of "{field}"')
 
 
-def _values_in(
-    entries: list[_Entry], key_of: Callable[[_Entry], _Key], value_of: Callable[[_Entry], _Value]
-) -> dict[_Key, _Value]:
+def _values_in[Key: tuple[object, ...], Value](
+    entries: list[_Entry], key_of: Callable[[_Entry], Key], value_of: Callable[[_Entry], Value]
+) -> dict[Key, Value]:
     values = {}
     for number, entry in enumerate(entries, 1):
         try:

@@ -71,6 +71,6 @@ def identity_of(directory: Path) -> dict[str, str] | None:
     """The ``meta.properties`` of a log directory; None if it is not formatted."""
     try:
         properties = read_properties(directory / "meta.properties")
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     return {name: value.strip() for name, value in properties.items()}

@@ -10,7 +10,7 @@ import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable
 from contextvars import ContextVar
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack, overload
 
 from pabal._base.arguments import TopicName, either, named
 from pabal._base.display import without_examples
@@ -20,7 +20,7 @@ from pabal._client.async_client import AsyncClient, direct
 from pabal._client.consuming import consumer as blocking_consumer
 from pabal._client.consuming import consumer_calls as calls
 from pabal._client.consuming.holders import Holder
-from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END, Batch
+from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END
 from pabal._client.consuming.ranges import RangeReader, Ranges
 from pabal._client.loop_driver import LoopDriver, TaskWorker
 from pabal._client.running.order import Order
@@ -33,11 +33,8 @@ if TYPE_CHECKING:
     from pabal._client.running.plan import RunOptions
     from pabal._client.settings import ConsumerArguments
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def _stepped(
+def _stepped[**P, T](
     method: Callable[Concatenate[Any, P], T], steps: Callable[..., Steps[T]]
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method of the blocking consumer as a coroutine, which drives the same steps."""
@@ -172,7 +169,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
         """Return the next records as an Arrow record batch."""
         return await self._poll(self._poller.take_arrow, timeout, limit)
 
-    async def _poll(
+    async def _poll[Batch: (list[Record], ArrowBatch)](
         self, take: Callable[[int, Holder], Batch], timeout: Duration, most: int | None
     ) -> Batch:
         holder, caller = Holder(), TaskWorker.current()
@@ -193,7 +190,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
 
     async def _read_steps(
         self, reader: RangeReader, ranges: Ranges | None
-    ) -> AsyncGenerator[Record, None]:
+    ) -> AsyncGenerator[Record]:
         poller, holder = self._poller, reader.holder
         holder.watch.note_first_step()
         steps = poller.core.reader(holder.number, poller.holders)
@@ -279,7 +276,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
 
         return unless_blocking if self._poller.defers_lookups else step
 
-    async def _take(self, steps: Steps[T]) -> T:
+    async def _take[T](self, steps: Steps[T]) -> T:
         await self._begin()
         await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
         self._last_poll.get([]).clear()

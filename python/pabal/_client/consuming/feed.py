@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core, errors
 from pabal._base.arguments import LOG_END
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Chunk", "Feed", "Taker"]
 
-T = TypeVar("T")
 
 # How long a run that stops at the end waits before it checks that its topics exist, and again.
 _TOPIC_CHECK_SECONDS = 3.0
@@ -166,7 +165,7 @@ class Feed:
             return False
         try:  # A lag is only as recent as the last fetch.
             ends = self._ends(read)
-        except (errors.RetriableError, errors.BrokerNotAvailableError):
+        except errors.RetriableError, errors.BrokerNotAvailableError:
             return False
         positions = {row.partition: row.offset for row in handed_out(self._core)}
         if any(positions.get(partition, -1) < end for partition, end in ends.items()):
@@ -228,7 +227,7 @@ class Feed:
             self._poller.of_failed_run = set(self._core.assignment())
         self._core.expect_poll(ending.LONGEST)
 
-    def _run(self, steps: Steps[T]) -> T:
+    def _run[T](self, steps: Steps[T]) -> T:
         return run_steps(self._core, steps, self._listen, self._wait)
 
 

@@ -75,7 +75,7 @@ class FinishedRanges:
         if found is None or int(found[1]) != offset:
             return None
         bounds = list(accumulate(_numbers(found[5]), initial=offset))
-        ranges = list(map(range, bounds[1::2], bounds[2::2]))
+        ranges = list(map(range, bounds[1::2], bounds[2::2], strict=False))
         return cls(Stamp(found[2], int(found[3]), int(found[4])), ranges) if ranges else None
 
     def metadata(self, offset: int) -> str:

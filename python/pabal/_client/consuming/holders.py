@@ -127,7 +127,7 @@ class Holders:
         return polled
 
     def watched_loop(
-        self, holder: Holder, steps: Generator[_core.Record, None, None]
+        self, holder: Holder, steps: Generator[_core.Record]
     ) -> Iterator[_core.Record]:
         """Return the steps of a loop, so that an exception in it leaves its record unfinished."""
         if not self._repeats_failed_work:

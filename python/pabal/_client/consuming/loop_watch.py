@@ -31,12 +31,12 @@ _CLEAN_UP = ("LOAD_CONST", "LOAD_COMMON", "STORE", "DELETE", "POP_TOP", "POP_ITE
 class Loop(chain[Record]):
     """An iterator that reports its end. The base class makes the steps without Python code."""
 
-    _steps: Generator[Record, None, None]
+    _steps: Generator[Record]
     _on_end: OnEnd
     _end: LoopEnd
 
     @staticmethod
-    def over(steps: Generator[Record, None, None], on_end: OnEnd) -> Loop:
+    def over(steps: Generator[Record], on_end: OnEnd) -> Loop:
         """Return a loop that makes these steps."""
         loop = Loop(steps)
         loop._steps, loop._on_end, loop._end = steps, on_end, LoopEnd(on_end)

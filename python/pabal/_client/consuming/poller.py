@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pabal import _core, errors
 from pabal._base.arguments import LOG_END, whole
@@ -36,7 +36,7 @@ from pabal._host.blocking import WouldBlock, without_blocking
 from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.positions import Bound
 
-__all__ = ["ARROW_RECORDS", "LONGEST_END", "Batch", "Partition", "Poller"]
+__all__ = ["ARROW_RECORDS", "LONGEST_END", "Partition", "Poller"]
 
 # The default limit of an Arrow batch.
 ARROW_RECORDS = 1_000_000
@@ -48,9 +48,6 @@ _LONGEST_PERMIT = 1.0
 _log = logging.getLogger("pabal")
 # Identifies the call of a listener, also in the tasks that it awaits.
 _listener_call: ContextVar[object] = ContextVar("pabal_listener_call", default=None)
-
-T = TypeVar("T")
-Batch = TypeVar("Batch", list[Record], ArrowBatch, RecordList)
 
 
 class Taker(Protocol):
@@ -131,7 +128,7 @@ class Poller:
         """Return the next record of a loop, which may go on with the core's quick steps."""
         return self.core.step(holder.number)
 
-    def poll(
+    def poll[Batch: (list[Record], ArrowBatch, RecordList)](
         self,
         take: Callable[[int, Holder], Batch],
         timeout: Duration,
@@ -177,7 +174,7 @@ class Poller:
             self.commits.note_poll()
             self.permit.note_sends()
 
-    def await_records(
+    def await_records[T](
         self, take: Callable[[], T], limit: float, is_over: Callable[[], bool] = bool
     ) -> Steps[T]:
         """Repeat ``take`` until it returns records, and do all that is due meanwhile."""
@@ -204,12 +201,12 @@ class Poller:
         while self.start.unplaced:
             try:
                 yield from self.start.place(LONGEST_END)
-            except (errors.RetriableError, errors.BrokerNotAvailableError):
+            except errors.RetriableError, errors.BrokerNotAvailableError:
                 if self.is_stopped:
                     return
                 yield LONGEST_WAIT
 
-    def attempt(self, take: Callable[[], T]) -> Steps[T]:
+    def attempt[T](self, take: Callable[[], T]) -> Steps[T]:
         """Do the work that is due, and then take what is fetched."""
         ticket = self.permit.expire()
         self.follow()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal import errors
 from pabal._base.arguments import LOG_END, LOG_START, mapping_of, topic_partition, whole
@@ -26,7 +26,6 @@ __all__ = ["RangeReader", "Ranges"]
 
 Ranges = Mapping[Partition, range] | Mapping[TopicPartition, range]
 
-T = TypeVar("T")
 
 # How long a read waits for new partitions, which the group may give to other members instead.
 _ASSIGNMENT_SECONDS = 3.0
@@ -129,7 +128,7 @@ class RangeReader:
                 f"{topics} was deleted and created again during read()"
             )
 
-    def advance(self, take: Callable[[], T]) -> Steps[T]:
+    def advance[T](self, take: Callable[[], T]) -> Steps[T]:
         """Return what is fetched. If that is nothing, wait once, or note the end."""
         poller = self._poller
         while self._rebalance_count != poller.rebalance_count:

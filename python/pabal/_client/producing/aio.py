@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack
 
 from pabal._base.arguments import Connected, TopicName, named, text
 from pabal._base.display import without_examples
@@ -30,12 +30,8 @@ from pabal._protocol.partitions import OffsetAndMetadata
 if TYPE_CHECKING:
     from pabal._client.settings import ProducerArguments
 
-P = ParamSpec("P")
-T = TypeVar("T")
-_Partition = TypeVar("_Partition", bound=tuple[str, int])
 
-
-def _in_bulk(
+def _in_bulk[**P, T](
     method: Callable[Concatenate[Any, P], T],
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method of the blocking producer that sends many records to a topic, as a coroutine."""
@@ -225,10 +221,10 @@ class Producer(AsyncClient[blocking_producer.Producer]):
         """
         return Transaction(self, timeout)
 
-    async def send_offsets(
+    async def send_offsets[Partition: tuple[str, int]](
         self,
         consumer: Consumer,
-        offsets: Mapping[_Partition, int | OffsetAndMetadata] | None = None,
+        offsets: Mapping[Partition, int | OffsetAndMetadata] | None = None,
         *,
         timeout: Duration = 60.0,
     ) -> None:

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Callable, Generator
 from contextlib import asynccontextmanager, suppress
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal import _core, errors
 from pabal._base.real_time import monotonic, time_until
@@ -18,8 +18,6 @@ from pabal._client.steps import LONGEST_WAIT
 from pabal._core import DeliveryFuture, RecordMetadata
 
 __all__ = ["AwaitedDelivery", "LoopSender"]
-
-T = TypeVar("T")
 
 
 class AwaitedDelivery(asyncio.Future[RecordMetadata]):
@@ -117,7 +115,7 @@ class LoopSender:
                     raise TimeoutError(self._core.outages.explain(full))
                 await self._wait(deadline - self._max_block, deadline)
 
-    async def send_bulk(self, topic: str, send: Callable[[], T]) -> T:
+    async def send_bulk[T](self, topic: str, send: Callable[[], T]) -> T:
         """Make a call that sends many records. Encoding them would block the loop."""
         async with self._turn(topic):
             return await outlast(in_thread(send), "sending records")

@@ -66,7 +66,7 @@ def check_partitioner(function: Partitioner) -> None:
     """
     try:
         parameters = signature_of(function, follow_wrapped=False)
-    except (TypeError, ValueError):  # Some native functions have no signature.
+    except TypeError, ValueError:  # Some native functions have no signature.
         return
     try:
         parameters.bind("topic", b"key", b"value", 1)

@@ -245,7 +245,7 @@ class Transactions:
 
         try:
             self._core.end_transaction(False, time_until(deadline), is_repeated=True)
-        except (errors.InvalidTxnStateError, errors.ProducerFencedError):
+        except errors.InvalidTxnStateError, errors.ProducerFencedError:
             self.commit(transaction, bool, deadline)  # Succeeds only if the first one has.
         except errors.KafkaError as error:
             raise type(error)(f"{error}; {_UNKNOWN}") from error

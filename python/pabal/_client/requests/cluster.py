@@ -48,7 +48,7 @@ def describe_registered(client: Client) -> ClusterDescription:
     """Include the fenced brokers if the cluster lists them. Otherwise only replicas reveal them."""
     try:
         return describe(client, fenced=True)
-    except (errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError):
+    except errors.UnsupportedVersionError, errors.ClusterAuthorizationFailedError:
         return describe(client)
 
 

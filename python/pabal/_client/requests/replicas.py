@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from pabal import errors
 from pabal._base.notices import warn
@@ -203,7 +203,7 @@ def deleted_topics(notes: Iterable[Message]) -> list[DeletedTopic]:
         DeletedTopic(
             own[-1]["topic"],
             key if counts[own[-1]["topicId"]] > 1 else own[-1]["topicId"],
-            datetime.fromtimestamp(own[-1]["deletedAt"] / 1000, timezone.utc),
+            datetime.fromtimestamp(own[-1]["deletedAt"] / 1000, UTC),
             max(note["partitionCount"] for note in own),
             sum(note["sizeBytes"] for note in own),
         )

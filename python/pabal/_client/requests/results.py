@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from datetime import datetime, timezone
-from typing import Any, Generic, TypeVar
+from datetime import UTC, datetime
+from typing import Any
 
 from pabal import errors
 from pabal._base.notices import warn
@@ -12,9 +12,6 @@ from pabal.errors import KafkaError
 
 __all__ = ["REFUSALS", "Message", "Results", "error_in", "failed_parts", "time_of"]
 
-K = TypeVar("K")
-V = TypeVar("V")
-W = TypeVar("W")
 
 Message = dict[str, Any]  # A request or a response, or a part of one, by Kafka's names.
 
@@ -28,7 +25,7 @@ REFUSALS: dict[type[KafkaError], str] = {
 }
 
 
-class Results(Generic[K, V]):
+class Results[K, V]:
     """Each subject is either in ``found`` or in ``errors``. ``brokers`` says who was asked."""
 
     def __init__(self) -> None:
@@ -56,15 +53,15 @@ class Results(Generic[K, V]):
             warn(f"cannot list the {what} of {error}")
         return self.found
 
-    def map(self, convert: Callable[[V], W]) -> Results[K, W]:
+    def map[W](self, convert: Callable[[V], W]) -> Results[K, W]:
         """Return the same results with converted values."""
         return self._with(map(convert, self.found.values()))
 
-    def map_items(self, convert: Callable[[K, V], W]) -> Results[K, W]:
+    def map_items[W](self, convert: Callable[[K, V], W]) -> Results[K, W]:
         """Do the same with a function that also takes the subject."""
-        return self._with(map(convert, self.found, self.found.values()))
+        return self._with(map(convert, self.found, self.found.values(), strict=False))
 
-    def _with(self, values: Iterator[W]) -> Results[K, W]:
+    def _with[W](self, values: Iterator[W]) -> Results[K, W]:
         converted: Results[K, W] = Results()
         converted.found = dict(zip(self.found, values, strict=True))
         converted.errors, converted.brokers = self.errors, self.brokers
@@ -91,4 +88,4 @@ def failed_parts(message: Message, depth: int = 0) -> Iterator[tuple[int, Messag
 
 def time_of(milliseconds: int) -> datetime | None:
     """Return a time of a response; None for the -1 that stands for an unknown one."""
-    return None if milliseconds < 0 else datetime.fromtimestamp(milliseconds / 1000, timezone.utc)
+    return None if milliseconds < 0 else datetime.fromtimestamp(milliseconds / 1000, UTC)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from pabal._base.arguments import INT64, flag, items, mapping_of, secret, text, whole
 from pabal._base.duration import Duration, seconds
@@ -322,7 +322,7 @@ def _period_ms(period: Duration | None, name: str) -> int:
 
 def _time(milliseconds: int) -> datetime:
     since = timedelta(milliseconds=min(max(milliseconds, 0), _LAST_TIME_MS))
-    return datetime.fromtimestamp(0, timezone.utc) + since
+    return datetime.fromtimestamp(0, UTC) + since
 
 
 def _token(fields: Message) -> DelegationToken:

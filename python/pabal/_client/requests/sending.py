@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pabal import _core, errors
 from pabal._base.arguments import INT32
@@ -28,11 +28,10 @@ __all__ = [
     "send",
 ]
 
-K = TypeVar("K")
 Kinds = tuple[type[KafkaError], ...]
 # The part of a response for each of the subjects that were asked about.
-Parts = Callable[[Message, list[K]], Iterable[tuple[K, Message | KafkaError]]]
-Split = Callable[[list[K], int], Iterable[list[K]]]
+type Parts[K] = Callable[[Message, list[K]], Iterable[tuple[K, Message | KafkaError]]]
+type Split[K] = Callable[[list[K], int], Iterable[list[K]]]
 _Encoded = tuple[Any, ...]  # The broker, the API key, the version, and the pieces of the body.
 
 UNREACHABLE = (errors.BrokerNotAvailableError, errors.NetworkError, errors.RequestTimedOutError)
@@ -67,7 +66,9 @@ class Route(NamedTuple):
     moves: bool = True
 
 
-def _any_then_controller(client: Client, subjects: Collection[K], is_retry: bool) -> dict[K, int]:
+def _any_then_controller[K](
+    client: Client, subjects: Collection[K], is_retry: bool
+) -> dict[K, int]:
     """Brokers forward requests to the controller (KIP-590), except those with ZooKeeper."""
     broker = _ANY
     if is_retry:
@@ -132,7 +133,7 @@ def send(
     return ask(client, api, [subject], lambda _: request, parts).one()
 
 
-def ask(
+def ask[K](
     client: Client,
     api: Api,
     subjects: Iterable[K],
@@ -239,7 +240,7 @@ def _resource(subject: object) -> object:
     return subject[0] if isinstance(subject, tuple) else subject
 
 
-class _Call(Generic[K]):
+class _Call[K]:
     """The state of one `ask`: what is settled, and which subjects need another attempt."""
 
     def __init__(

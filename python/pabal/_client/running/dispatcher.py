@@ -12,14 +12,12 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import copy_context
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from pabal._base.real_time import monotonic
 from pabal._client.running.work import SLICE_SECONDS, Control, Work
 from pabal._client.turns import RunWorker, run_worker
 from pabal._host import ending, greenlets
-
-T = TypeVar("T")
 
 _LOCK_PAUSE = 1e-4
 
@@ -56,7 +54,7 @@ class _YieldingLock:
         self.release()
 
 
-class Dispatcher(Generic[T]):
+class Dispatcher[T]:
     """One run. It is the `Control` of its work.
 
     Attributes

@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._client.loop_driver import outlast
@@ -20,7 +20,6 @@ from pabal._host.daemon_threads import DaemonThreads, in_daemon_thread
 
 __all__ = ["LoopCalls", "patience_after"]
 
-T = TypeVar("T")
 
 # Counted from the start of an abandoned call. Healthy brokers answer within this time.
 _GRACE_SECONDS = 1.0
@@ -41,7 +40,9 @@ class LoopCalls:
         self._threads = DaemonThreads("pabal-aio", most)
         self._deadlines: dict[Future[Any], float] = {}  # Until when `close` waits for each call.
 
-    async def call(self, function: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
+    async def call[T](
+        self, function: Callable[[], T], undo: Callable[[T], object] | None = None
+    ) -> T:
         """Await a call. If it succeeds after the task was cancelled, ``undo`` gets its result."""
         future = self._threads.submit(function, is_cancellable=True)
 
@@ -56,7 +57,9 @@ class LoopCalls:
                 future.add_done_callback(undo_success)
                 raise
 
-    async def finish(self, function: Callable[[], T], action: str, patience: float = math.inf) -> T:
+    async def finish[T](
+        self, function: Callable[[], T], action: str, patience: float = math.inf
+    ) -> T:
         """Await a call that a cancellation does not prevent; see `outlast`.
 
         If earlier calls hold it up for ``patience`` seconds, this raises `TimeoutError`, and the
@@ -74,7 +77,7 @@ class LoopCalls:
             awaited = in_daemon_thread(wait) if earlier else future
             return await outlast(asyncio.wrap_future(awaited), action)
 
-    async def close(self, function: Callable[[], T], action: str, patience: float) -> T:
+    async def close[T](self, function: Callable[[], T], action: str, patience: float) -> T:
         """Like `finish`, but the call passes the earlier ones that are abandoned or too slow."""
         earlier = list(self._deadlines)
 

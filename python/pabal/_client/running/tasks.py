@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from pabal._base.real_time import monotonic
 from pabal._client.running.dispatcher import Dispatcher
@@ -19,8 +19,6 @@ from pabal._client.turns import RunWorker
 from pabal._core import Sends, current_sends
 from pabal._host.blocking import WouldBlock, may_block
 from pabal._host.daemon_threads import DaemonThreads
-
-T = TypeVar("T")
 
 _ONE_LOOP = "under gevent, only one event loop can run at a time: give run() a plain function"
 
@@ -162,7 +160,7 @@ class Tasks:
             return "cancelled"
         return None if sent is None else "sent"
 
-    def _in_thread(self, call: Callable[[], T]) -> asyncio.Future[T]:
+    def _in_thread[T](self, call: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.wrap_future(self._threads.submit(call))
 
 

@@ -6,15 +6,13 @@ import inspect
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pabal._base.arguments import INT32, flag, whole
 from pabal._base.duration import Duration, seconds
 from pabal._client.turns import RunWorker, TransactionBusyError
 from pabal._core import Sends
 
-T = TypeVar("T")
-Given = TypeVar("Given", contravariant=True)
 Function = Callable[[Any], object]
 
 #: The longest wait of a run before it looks at its clocks and flags again, in seconds.
@@ -30,7 +28,7 @@ _SHUTDOWN_MESSAGES = (
 )
 
 
-class Schedule(Protocol[T]):
+class Schedule[T](Protocol):
     """Decides which item begins next. The caller holds the run's lock."""
 
     @property
@@ -91,7 +89,7 @@ class Stoppable(Protocol):
     is_stopped: bool
 
 
-class Calling(Protocol[Given]):
+class Calling[Given](Protocol):
     """What a worker does before and after each call."""
 
     def arguments(self, item: Given, /) -> Iterator[object]:
@@ -108,7 +106,7 @@ class Calling(Protocol[Given]):
         """Take the outcome of the item's last call, and the records that it has sent."""
 
 
-class Work(Protocol[T]):
+class Work[T](Protocol):
     """A consumer or a queue within one run."""
 
     @property

@@ -13,7 +13,7 @@ import json
 import math
 import sys
 from collections.abc import Callable, Mapping
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from enum import Enum
 from functools import lru_cache, partial
 from operator import attrgetter
@@ -76,7 +76,7 @@ def spelled(value: Any) -> object:
     """
     match value:
         case datetime() if value.tzinfo:
-            return value.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+            return value.astimezone(UTC).isoformat().replace("+00:00", "Z")
         case date() | time():
             return value.isoformat()
         case bytes() | bytearray() | memoryview():

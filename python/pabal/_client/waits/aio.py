@@ -7,17 +7,15 @@ from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
 from types import CoroutineType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 __all__ = ["awaited", "recorded_coroutines"]
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _recordings: list[list[CoroutineType[Any, Any, object]]] = []
 
 
-def awaited(wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+def awaited[**P, T](wait: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Return a function with the same arguments, whose coroutine waits in another thread."""
 
     @wraps(wait)
@@ -42,7 +40,7 @@ def recorded_coroutines() -> Iterator[list[CoroutineType[Any, Any, object]]]:
         _recordings.pop()
 
 
-async def _in_thread(wait: Callable[[], T]) -> T:
+async def _in_thread[T](wait: Callable[[], T]) -> T:
     import asyncio
     import threading
 

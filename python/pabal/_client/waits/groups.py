@@ -169,7 +169,7 @@ def is_behind(client: Client, group_id: str) -> bool:
     """Whether a group has input left, or the brokers cannot confirm that it has none."""
     try:
         final_commits(client, group_id, (), local_cluster(client))
-    except (NotYet, errors.PabalError, TimeoutError):
+    except NotYet, errors.PabalError, TimeoutError:
         return True
     return False
 

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
 from itertools import chain
-from typing import TypeVar
 
 from pabal import errors
 from pabal._base.duration import Duration, seconds
@@ -21,7 +20,6 @@ from pabal._host.cells import ipython_shell
 
 __all__ = ["NotYet", "Wait", "cancellation", "first_failure", "local_cluster"]
 
-T = TypeVar("T")
 
 #: In the thread of an awaited wait: the event that is set when its task is cancelled.
 cancellation: ContextVar[threading.Event | None] = ContextVar("cancellation", default=None)
@@ -72,7 +70,9 @@ class Wait:
         """The seconds until the deadline."""
         return time_until(self._deadline)
 
-    def until(self, look: Callable[[Client], T], failure: str, pause: float = _PAUSE_SECONDS) -> T:
+    def until[T](
+        self, look: Callable[[Client], T], failure: str, pause: float = _PAUSE_SECONDS
+    ) -> T:
         """Return the result of the first look that raises neither `NotYet` nor a passing error."""
         __tracebackhide__ = True
         seen: Exception | None = None

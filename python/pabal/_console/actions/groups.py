@@ -35,7 +35,7 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
             TopicPartition(*topic_partition((topic, index))): (before, offset(after))
             for topic, index, before, after in json.loads(plan)
         }
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         raise ValueError("nothing was reset: the preview is damaged; preview again") from None
     with source.admin() as admin:
         if members := admin.describe_group(group, timeout=TIMEOUT).members:

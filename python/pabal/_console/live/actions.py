@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from contextlib import suppress
 from textwrap import indent
-from typing import TypeVar
 
 from pabal import errors
 from pabal._base.plurals import counted
@@ -18,8 +17,6 @@ from pabal._console.live.members import Team
 from pabal._console.live.playlist import Outgoing
 from pabal._console.live.sender import ACKS, KEYS, VALUE
 from pabal._console.local_cluster import can_join, outages_of
-
-T = TypeVar("T")
 
 COMMITS = (1, 5, 10)
 MOST_MEMBERS = 6  # In each group.
@@ -240,7 +237,7 @@ def _client(bench: Bench) -> requests.Client:
     return bench.subject.backend.admin().within(_SECONDS / 2)
 
 
-def _one_of(choices: Collection[object], chosen: T) -> T:
+def _one_of[T](choices: Collection[object], chosen: T) -> T:
     if chosen not in choices:
         raise ValueError(f"expected one of {', '.join(map(str, choices))}, got {chosen!r}")
     return chosen

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterable
-from typing import TypeAlias
 from xml.etree.ElementTree import Element as Element
 from xml.etree.ElementTree import tostring
 
@@ -12,7 +11,7 @@ from pabal._base.display import printable
 
 __all__ = ["html_of", "tag"]
 
-Child: TypeAlias = "Element | str | int | Iterable[Child] | None"
+type Child = Element | str | int | Iterable[Child] | None
 
 _SHOWN_ATTRIBUTES = ("title", "aria-label", "placeholder")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Literal
 
 from pabal._base.display import duration_text
@@ -76,6 +76,6 @@ def count_text(count: int | None) -> str:
 def time_text(seconds: float, form: str = "%Y-%m-%d %H:%M:%S") -> str:
     """Return seconds since 1970 in the console's time zone, which the foot of each page names."""
     try:
-        return datetime.fromtimestamp(seconds, timezone.utc).astimezone().strftime(form)
-    except (OverflowError, OSError, ValueError):
+        return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(form)
+    except OverflowError, OSError, ValueError:
         return f"{seconds:.0f} s since 1970"

@@ -57,7 +57,7 @@ def fields_of(value: View, wanted: Sequence[str], *, with_others: bool) -> Field
         if is_table := with_others and 0 < len(dict(leaves)) == len(leaves):
             chosen += leaves[:_MOST_COLUMNS]
         texts = {name: _text(item) for name, item in chosen}
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return Fields({}, is_whole=value.data is None)
     return Fields(texts, is_table and len(leaves) <= _MOST_COLUMNS)
 

@@ -158,7 +158,7 @@ def _escape(letter: str) -> str:
 def _is_json(data: bytes) -> bool:
     try:
         json.loads(data.decode(), parse_int=len, parse_float=len, object_pairs_hook=len)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True
 

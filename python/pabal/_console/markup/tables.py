@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.markup.parts import NOTHING, count_text, empty, link, muted
@@ -12,13 +12,12 @@ from pabal._console.page_request import Visit
 
 __all__ = ["Column", "table"]
 
-R = TypeVar("R")
 
 _ROWS_PER_PAGE = 50
 
 
 @dataclass(frozen=True)
-class Column(Generic[R]):
+class Column[R]:
     """A column that is sorted by ``value``, if it has one, and shows ``cell`` or else the value."""
 
     title: str
@@ -41,7 +40,7 @@ class Column(Generic[R]):
         return count_text(value) if self.is_number else str(value)
 
 
-def table(
+def table[R](
     visit: Visit,
     name: str,
     rows: Iterable[R],
@@ -89,13 +88,13 @@ def table(
     ]
 
 
-def _row(row: R, columns: Sequence[Column[R]]) -> Element:
+def _row[R](row: R, columns: Sequence[Column[R]]) -> Element:
     """With a key, a link that has the focus stays the same link when the order changes."""
     cells = (tag("td", one.show(row), class_=one.is_number and "number") for one in columns)
     return tag("tr", cells, data_key=columns[0].value and ascii(columns[0].value(row)))
 
 
-def _sorted(rows: list[R], columns: Sequence[Column[R]], order: str) -> list[R]:
+def _sorted[R](rows: list[R], columns: Sequence[Column[R]], order: str) -> list[R]:
     """Rows without a value come last in both directions."""
     value = next((one.value for one in columns if one.name == order.removeprefix("-")), None)
     if value is None:

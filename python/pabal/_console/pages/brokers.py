@@ -108,12 +108,13 @@ def _brokers(visit: Visit) -> Child:
     disks = visit.peek(subjects.disks)
     held = disks.value.directories if disks.value else {}
     leaders, replicas = _counts(layout)
+    rack: Column[BrokerNode] = Column("Rack", lambda b: b.rack)
     columns: list[Column[BrokerNode]] = [
         Column(
             "Broker", lambda b: b.id, lambda b: link(f"Broker {b.id}", address("brokers", b.id))
         ),
         Column("State", lambda b: b.is_fenced, lambda b: _state(b, layout, out)),
-        *([Column("Rack", lambda b: b.rack)] if any(b.rack for b in layout.brokers) else []),
+        *([rack] if any(b.rack for b in layout.brokers) else []),
         Column("Address", cell=_address),
         Column("Leaders", lambda b: leaders[b.id], is_number=True),
         Column("Replicas", lambda b: replicas[b.id], is_number=True),

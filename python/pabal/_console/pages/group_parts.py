@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
-from typing import TypeVar
 
 from pabal._base import real_time
 from pabal._console.actions.groups import group_address
@@ -34,7 +33,6 @@ __all__ = [
     "state_badge",
 ]
 
-R = TypeVar("R")
 
 _TONES: dict[str, Tone] = {"Stable": "good", "Empty": "plain", "Dead": "plain", "NotReady": "warn"}
 _GAP_SECONDS = 90.0  # A longer time without a reading interrupts a line.
@@ -112,7 +110,7 @@ def incomplete(groups: Groups) -> Child:
     ]
 
 
-def lag_columns(lag: Callable[[R], Lag | None]) -> list[Column[R]]:
+def lag_columns[R](lag: Callable[[R], Lag | None]) -> list[Column[R]]:
     """Return the columns with the lag of a row in records and in time."""
 
     def records(row: R) -> int | None:
@@ -159,10 +157,13 @@ def group_columns(
         points = groups.points(group.id, topic, since=groups.time - _TREND_SECONDS)
         return sparkline(_series(points, lambda point: point.records))
 
+    def lag(group: GroupState) -> Lag | None:
+        return group.lag if topic is None else group.topics[topic]
+
     return [
         Column("Group", lambda group: group.id, name),
         Column("State", troubles_first, state),
-        *lag_columns(lambda group: group.lag if topic is None else group.topics[topic]),
+        *lag_columns(lag),
         Column("Last 5 min", None, trend),
         Column("Members", members, is_number=True),
         Column("Type", kind_of),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from pabal._base.arguments import whole
@@ -54,7 +54,7 @@ def _preview(reading: Reading, group: str, topics: tuple[str, ...], to: str, _tu
         whole(place, "an offset")  # The error of the call would name its argument.
     elif isinstance(place, timedelta):
         since = subjects.cluster_time(reading.source) - place.total_seconds()
-        place = datetime.fromtimestamp(max(since, 0), timezone.utc)
+        place = datetime.fromtimestamp(max(since, 0), UTC)
     after = admin.reset_group_offsets(group, *topics, to=place, dry_run=True, timeout=TIMEOUT)
     starts = admin.list_offsets(after, "earliest", timeout=TIMEOUT)
     ends = admin.list_offsets(after, "latest", timeout=TIMEOUT)

@@ -186,11 +186,14 @@ def _members(visit: Visit, group: GroupState) -> Child:
         static = member.instance_id is not None and (badge("info", member.instance_id), " ")
         return [static, tag("span", member.id, class_="mono muted")]
 
+    def lag(member: GroupMember) -> Lag | None:
+        return total_lag(own(member))
+
     columns: list[Column[GroupMember]] = [
         Column("Client", lambda member: member.client_id),
         Column("Host", lambda member: member.host),
         Column("Partitions", lambda member: len(member.assignment), is_number=True),
-        *parts.lag_columns(lambda member: total_lag(own(member))),
+        *parts.lag_columns(lag),
         Column("Id", lambda member: member.id, identity),
     ]
     nobody = "The members are unknown." if group.problem else "The group has no members."

@@ -76,5 +76,5 @@ def program(reading: Reading, program_id: str) -> Program:
         topic = ProgramTopic(clients, program_id, {program_id + _ENDING})
     try:
         return Program(topic.stores, topic.topics, topic.urls)
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         raise PabalError(f"the topic {topic.name} has records that describe no program") from None

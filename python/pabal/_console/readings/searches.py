@@ -164,9 +164,7 @@ def _new_search(
 
 
 @progressive(every=2.0)
-def results(
-    reading: Reading, query: Query, screen: Screen, _version: int
-) -> Generator[Results, None, None]:
+def results(reading: Reading, query: Query, screen: Screen, _version: int) -> Generator[Results]:
     """A page of matches; of a live search, the latest ones. A new version searches again.
 
     When the topic changes, the page follows it or says that it is outdated.
@@ -188,7 +186,7 @@ def _follows(shown: Results) -> bool:
     return not is_held and (shown.screen.follows or is_short)
 
 
-def _repeated(reading: Reading, shown: Results, extent: Extent) -> Generator[Results, None, None]:
+def _repeated(reading: Reading, shown: Results, extent: Extent) -> Generator[Results]:
     """The earlier rows stay until the search has ended."""
     shown = replace(shown, is_outdated=extent.differs_from(shown.extent))
     with closing(_search(reading, shown.query, shown.screen, extent)) as steps:
@@ -196,9 +194,7 @@ def _repeated(reading: Reading, shown: Results, extent: Extent) -> Generator[Res
             yield latest if latest.report.ending else shown
 
 
-def _search(
-    reading: Reading, query: Query, screen: Screen, extent: Extent
-) -> Generator[Results, None, None]:
+def _search(reading: Reading, query: Query, screen: Screen, extent: Extent) -> Generator[Results]:
     source, searches = reading.source, reading.source.kept(Searches)
     is_live = query.order == "live"
     room = {} if is_live else {"limit": PAGE_COUNT, "max_bytes": _PAGE_BYTES}

@@ -29,7 +29,7 @@ def connectors_of(source: Source, group: str | None) -> Connectors:
     return open_connectors(source.connection, group or STANDALONE, TIMEOUT)
 
 
-def _follow(reading: Reading, group: str, name: str | None) -> Generator[WorkerGroup, None, None]:
+def _follow(reading: Reading, group: str, name: str | None) -> Generator[WorkerGroup]:
     """The client lasts while a page shows the group, so that it reads only new records."""
 
     with connectors_of(reading.source, group) as connectors:

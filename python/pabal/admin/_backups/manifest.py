@@ -82,14 +82,14 @@ class Position(NamedTuple):
         """The partition that the offset belongs to."""
         return TopicPartition(self.topic, self.partition)
 
-    def within(self, end: int) -> "Position":
+    def within(self, end: int) -> Position:
         """Return this position for a log that ends at ``end``."""
         if self.offset > end:
             return self._replace(offset=end, leader_epoch=-1, jobs=[])
         jobs = [run._replace(last=min(run.last, end - 1)) for run in self.jobs if run.first < end]
         return self._replace(jobs=jobs)
 
-    def not_before(self, start: int) -> "Position":
+    def not_before(self, start: int) -> Position:
         """Return this position for a log that begins at ``start``."""
         if self.offset >= start:
             return self
@@ -193,7 +193,7 @@ def decoded(content: bytes) -> Manifest:
         raise ValueError("it is not JSON") from None
     except InvalidTopicError as error:
         raise ValueError(str(error)) from None
-    except (LookupError, TypeError, RecursionError):
+    except LookupError, TypeError, RecursionError:
         raise ValueError("it does not have the fields of a manifest") from None
     return manifest
 

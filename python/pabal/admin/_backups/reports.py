@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from pabal._base.display import printable, size_text
 from pabal._base.notices import warn
@@ -73,7 +73,7 @@ def report_of(manifest: Manifest) -> Report:
     stored = sum(chunk.size_bytes for chunk in chunks if chunk.backup == manifest.number)
     return Report(
         manifest.number,
-        datetime.fromtimestamp(manifest.time / 1000, timezone.utc),
+        datetime.fromtimestamp(manifest.time / 1000, UTC),
         tuple(sorted(manifest.topics)),
         tuple(sorted(manifest.groups)),
         sum(chunk.size_bytes for chunk in chunks),

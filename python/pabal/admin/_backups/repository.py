@@ -13,7 +13,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import count
 from threading import Event, Lock
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import whole
@@ -24,8 +24,6 @@ from pabal._host.stores import LocalStore, Store, StoreBusyError
 from pabal.admin._backups.manifest import Chunk, Manifest, NewerFormatError, decoded, encoded
 from pabal.admin._backups.reports import BackupError, DamageError
 from pabal.admin._backups.transfers import Budget, Transfers, Window
-
-T = TypeVar("T")
 
 _MANIFEST = re.compile(r"([0-9]{8})\.json")
 # Also the temporary name under which a folder writes it.
@@ -186,7 +184,9 @@ class Repository:
     def _damage(self, name: str, reason: object) -> BackupError:
         return DamageError(f"{self.path}/{name} is damaged: {reason}")
 
-    def _request(self, request: Callable[[Store], T], size_bytes: int = 0, kind: str = "read") -> T:
+    def _request[T](
+        self, request: Callable[[Store], T], size_bytes: int = 0, kind: str = "read"
+    ) -> T:
         """Repeat a request while its failure may pass, as a client does with brokers.
 
         Transfers that time out are repeated one at a time, since the network may have become slow.

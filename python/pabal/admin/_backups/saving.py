@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict
 from itertools import count
-from typing import TypeVar
 
 from pabal import errors
 from pabal._base.arguments import LOG_START
@@ -36,7 +35,6 @@ from pabal.admin._backups.repository import Repository
 from pabal.admin._backups.selection import SCHEMAS, Selection
 from pabal.admin._backups.source import Changed, Narrowed, Offsets, Source
 
-T = TypeVar("T")
 Settings = Mapping[str, ConfigEntry]
 
 _LEAST_ATTEMPTS = 5
@@ -251,7 +249,7 @@ def _add_access(manifest: Manifest, source: Source, previous: Manifest | None) -
     """Add ACLs and quotas, and name what no backup has."""
     security = requests.security
 
-    def read(what: str, request: Callable[[Client, None], Iterable[T]]) -> list[T]:
+    def read[T](what: str, request: Callable[[Client, None], Iterable[T]]) -> list[T]:
         return _readable(manifest, what, lambda client: request(client, None), source)
 
     manifest.acls.extend(map(asdict, read("ACLs", security.describe_acls)))
@@ -284,7 +282,7 @@ def _broker_settings(client: Client) -> Iterator[str]:
                 yield name
 
 
-def _readable(
+def _readable[T](
     manifest: Manifest, what: str, request: Callable[[Client], Iterable[T]], source: Source
 ) -> list[T]:
     """Return nothing if the cluster lacks the feature, and also note if the user lacks a right."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
-from typing import TypeVar
 
 from pabal import errors
 from pabal._base.arguments import LOG_END
@@ -21,8 +20,6 @@ from pabal.admin._backups.batch_runs import Run
 from pabal.admin._backups.reports import BackupError, names_of
 from pabal.admin._backups.selection import Selection
 
-K = TypeVar("K", TopicPartition, Mark)
-V = TypeVar("V")
 Offsets = dict[TopicPartition, int]
 
 _PARTITIONS_AT_ONCE = 4
@@ -115,7 +112,9 @@ class Source:
         ends, found = self.offsets(partitions), self.offsets(partitions, max(time, 0))
         return {at: ends[at] if offset < 0 else offset for at, offset in found.items()}
 
-    def _checked(self, results: Results[K, V], *ignored: type[errors.KafkaError]) -> dict[K, V]:
+    def _checked[K: (TopicPartition, Mark), V](
+        self, results: Results[K, V], *ignored: type[errors.KafkaError]
+    ) -> dict[K, V]:
         failed: dict[TopicPartition, str] = {}
         for subject, error in results.errors.items():
             if isinstance(error, errors.TopicAuthorizationFailedError):

@@ -8,12 +8,9 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from threading import Condition, Event
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pabal._base.real_time import monotonic
-
-K = TypeVar("K")
-T = TypeVar("T")
 
 _FIRST_WINDOW_BYTES = 256 << 10
 
@@ -57,7 +54,7 @@ class Window:
                 self._changed.notify_all()
 
 
-class Transfers(Generic[T]):
+class Transfers[T]:
     """Runs work in threads, and hands over its results and errors in order.
 
     An error in the ``with`` block sets ``abandoned``, by which the work ends its retries.
@@ -89,7 +86,7 @@ class Transfers(Generic[T]):
         while self._started:
             self._take()
 
-    def map(
+    def map[K](
         self, work: Callable[[K], T], subjects: Iterable[K], size_of: Callable[[K], int]
     ) -> Iterator[T]:
         """Yield the result for each subject, while the next ones are in flight."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Generic, TypeVar
 
 from pabal import errors
 from pabal._base.real_time import monotonic, retry, time_until
@@ -15,7 +14,6 @@ from pabal._protocol.records import Record
 from pabal.admin._internal_topics import creation
 from pabal.admin._internal_topics.clients import Clients
 
-S = TypeVar("S")
 Values = Mapping[bytes, bytes]
 Writes = Iterable[tuple[bytes | None, bytes | None]]
 
@@ -49,7 +47,7 @@ def latest_values(values: Values, records: Sequence[Record]) -> Values:
     return latest
 
 
-class Table(Generic[S]):
+class Table[S]:
     """The state that results from the committed records of a topic.
 
     ``replay`` returns the state after some more records, and leaves the one before unchanged. So a

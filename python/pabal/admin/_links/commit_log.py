@@ -119,7 +119,7 @@ class CommitLog:
         for record in consumer.read(ranges, timeout=client.left):
             try:
                 log._replay(record.key.decode(), json.loads(record.value), ids)
-            except (AttributeError, LookupError, TypeError, ValueError):
+            except AttributeError, LookupError, TypeError, ValueError:
                 raise PabalError(
                     f"the record at offset {record.offset} of {record.topic} describes no commit"
                 ) from None

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
@@ -21,7 +21,6 @@ from pabal.errors import KafkaError, SecurityDisabledError
 
 __all__ = ["ANY_TEXT", "Access", "Inventory", "SourceTopic", "read_access", "read_inventory"]
 
-T = TypeVar("T")
 
 ANY_TEXT = "0-pabal-probe"
 
@@ -193,7 +192,7 @@ def read_access(client: Client) -> Access:
     """Read the ACLs, users and quotas of a cluster, as far as this client may."""
     unknown: dict[str, str] = {}
 
-    def read(part: str, request: Callable[[Client, None], T]) -> T | None:
+    def read[T](part: str, request: Callable[[Client, None], T]) -> T | None:
         try:
             return request(client, None)
         except SecurityDisabledError:

@@ -631,7 +631,7 @@ class Link(Connected):
         try:
             source = stack.enter_context(self._source_site(session, None).session(session.timeout))
             found = requests.cluster.describe(source.admin.within(_PROBE_SECONDS)).cluster_id
-        except (PabalError, TimeoutError):
+        except PabalError, TimeoutError:
             return None
         return source if found == session.link(self.name).get("cluster.id") else None
 
@@ -675,7 +675,7 @@ class Link(Connected):
     def _repr_html_(self) -> str | None:
         try:
             return self.status(timeout=_PATIENCE)._repr_html_()
-        except (PabalError, RuntimeError):
+        except PabalError, RuntimeError:
             return None
 
 

@@ -147,7 +147,7 @@ class Instance:
     def _has_children(self) -> bool:
         try:
             os.killpg(self.pid, 0)
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             return False
         return self._processes() != []
 

@@ -6,21 +6,19 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from random import Random
-from typing import Generic, TypeVar
 
 from pabal.cluster._faults.scenarios import Mishap
 from pabal.cluster._faults.steps import Step
 
 __all__ = ["Finding", "default_rounds", "plans", "search"]
 
-Failure = TypeVar("Failure")
 
 _MOST_REPEATS = 200  # Draws in a row without a new plan, after which there is none left.
 _FEWEST_ROUNDS, _MOST_ROUNDS = 20, 60  # By default.
 
 
 @dataclass(frozen=True)
-class Finding(Generic[Failure]):
+class Finding[Failure]:
     """The shortest steps that are known to fail the test, and the round that led to them."""
 
     round_number: int
@@ -80,7 +78,7 @@ def _draws(mishaps: Sequence[Mishap], chance: Random) -> Iterator[list[Step]]:
         yield [step for one in chosen for step in one.at(chance.randrange(one.places))]
 
 
-def search(
+def search[Failure](
     plans: Iterator[list[Step]],
     rounds: int,
     run: Callable[[list[Step]], Failure | None],

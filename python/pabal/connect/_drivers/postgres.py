@@ -6,14 +6,14 @@ Functions import psycopg themselves, so that a connector's class can be imported
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from pabal.connect._api import ConfigError
 
 if TYPE_CHECKING:
     import psycopg
 
-Connection: TypeAlias = "psycopg.Connection[Any]"
+type Connection = psycopg.Connection[Any]
 
 # With these, a server that vanishes without closing the connection is noticed within a minute.
 _DEFAULTS = {

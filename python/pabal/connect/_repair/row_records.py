@@ -50,7 +50,7 @@ class RowRecords:
                 row = self._parsed(ConnectRecord(topic, value, key, record.headers), headers)
                 return row and row._replace(partition=partition, time=time)
             name = name_of_plain(key)
-        except (ValueError, Rejected):
+        except ValueError, Rejected:
             return None
         columns = headers.get(changes.COLUMNS)
         marks = (headers.get(changes.TABLE), columns, headers.get(changes.CONNECTOR))

@@ -459,7 +459,7 @@ class SqlWriter:
         """Turn an error that a row has caused into `_Refused`."""
         try:
             yield
-        except (ConfigError, _Refused):
+        except ConfigError, _Refused:
             raise
         except ValueError as error:
             raise _Refused(str(error), WrongKey if isinstance(error, WrongKey) else None) from None
@@ -474,7 +474,7 @@ class SqlWriter:
         try:
             with self._refusing():
                 yield
-        except (Blocked, _Refused):
+        except Blocked, _Refused:
             raise
         except Exception as error:
             cause = self.database.cause(error)

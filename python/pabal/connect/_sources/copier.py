@@ -380,7 +380,7 @@ class Copier:
                     self._agenda.fail(each, error, self._copies[each].began, monotonic())
                 self._is_current = False
 
-    def _follow_up_to(self, position: str) -> Generator[SourceItem[Any], None, None]:
+    def _follow_up_to(self, position: str) -> Generator[SourceItem[Any]]:
         while not self._source._includes(self._offset, position):
             yield _TO_THE_LOG
 

@@ -31,7 +31,7 @@ from pabal.tables._rows import changes
 _MOST_NAMES = 10  # In one message.
 
 LogOffset = dict[str, Any]
-Items = Generator[SourceItem[LogOffset], None, None]
+Items = Generator[SourceItem[LogOffset]]
 
 
 class Snapshot(Protocol):
@@ -40,7 +40,7 @@ class Snapshot(Protocol):
     transaction: Transaction
     tables: Mapping[TableId, Table]
 
-    def read(self, table: TableId) -> Generator[Batch | None, None, None]:
+    def read(self, table: TableId) -> Generator[Batch | None]:
         """Yield batches of rows, or None while the database is silent.
 
         It raises `Postponed` if the table is locked or was altered since, or to give way to DDL.

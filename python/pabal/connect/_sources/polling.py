@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from pabal._base import real_time
-from pabal.connect._api import OffsetT, Source
+from pabal.connect._api import Source
 
 
-class PollingSource(Source[OffsetT]):
+class PollingSource[OffsetT](Source[OffsetT]):
     """A source that can catch up although its writers never rest."""
 
     _complete_at = 0.0  # All that was written before this time of `monotonic` has been yielded.

@@ -295,7 +295,7 @@ class _FileSource(PollingSource[FilesOffset]):
             yield from self._send(path, watch, is_complete, may_hold and self._is_open(path))
             if watch.file.is_pending and not is_complete and not is_growing:
                 raise Unsettled
-        except (Unsettled, FileNotFoundError):
+        except Unsettled, FileNotFoundError:
             unfinished.append(name)
         except READ_ERRORS as error:
             if is_complete or (is_growing and not isinstance(error, EOFError)):

@@ -53,7 +53,7 @@ class Pair:
             self.has_lines = self._can_compare_lines(database)
         self.copy = ".".join(self._table_of(original.topic))
         kinds = [stored.get(name, "any") for name in self._names]
-        self._meanings = list(map(meaning, self._types.values(), kinds))
+        self._meanings = list(map(meaning, self._types.values(), kinds, strict=False))
 
     def _can_compare_lines(self, database: Database) -> bool:
         is_whole = len(self._kinds.keys() - {""}) == len(self.original.types)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from pabal._base.plurals import counted
@@ -164,7 +164,7 @@ def _microseconds(column: Any, unit: str | None) -> Any:
     for target in (_UTC, pa.timestamp("us")):
         with suppress(ValueError):
             return texts.cast(target).cast(pa.int64()).take(coded.indices)
-    times = [parse_time(text, timezone.utc) if text else None for text in texts.to_pylist()]
+    times = [parse_time(text, UTC) if text else None for text in texts.to_pylist()]
     return pa.array(times, _UTC).cast(pa.int64()).take(coded.indices)
 
 
@@ -187,5 +187,5 @@ def _start(time: int, sample: Any) -> datetime | None:
         has_zone = pc.any(pc.match_substring_regex(sample, ":.*[Z+-]")).as_py()
     else:
         has_zone = getattr(kind, "tz", not pa.types.is_date(kind))
-    zone = timezone.utc if has_zone else None
+    zone = UTC if has_zone else None
     return datetime(1970, 1, 1, tzinfo=zone) + timedelta(microseconds=time)

@@ -67,7 +67,7 @@ def timeline(model: Model, hashes: Any, partitions: int, waits: Any, edges: Any)
     """Return for each step of time the arrivals by partition, and a partition's largest lag."""
     bounds = [0, *model.times.searchsorted(edges)]
     loads, lags, busy_until = [], [], 0
-    for begin, at in zip([0, *edges], map(slice, bounds, bounds[1:]), strict=False):
+    for begin, at in zip([0, *edges], map(slice, bounds, bounds[1:], strict=False), strict=False):
         loads.append(np.bincount(hashes[at] % partitions, minlength=partitions))
         lags.append(math.ceil(waits[at].max(initial=max(0, busy_until - begin)) / model.goal.work))
         busy_until = (model.times[at] + waits[at]).max(initial=busy_until)

@@ -334,7 +334,7 @@ def _of_real(kind: str, pack: _Write) -> _Write:
             number = python_value(value)
             if kind == "float" or not isinstance(number, int) or float(number) == number:
                 return pack(float(number))
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             pass
         raise _misfit(value, kind)
 
@@ -344,7 +344,7 @@ def _of_real(kind: str, pack: _Write) -> _Write:
 def _string(value: Any) -> bytes:
     try:
         data = str.encode(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise _misfit(value, "string") from None
     return _long(len(data)) + data
 

@@ -142,7 +142,10 @@ class SampledKeys:
             key = (Field("key", Type("integer")),)
         else:
             names = ["key"] if kind else [f"key {index}" for index in range(len(wanted))]
-            key = tuple(map(Field, names, (field.type for field in wanted))) or _TEXT_KEY
+            key = (
+                tuple(map(Field, names, (field.type for field in wanted), strict=False))
+                or _TEXT_KEY
+            )
         options = key_options(key, fields is not None, translation)
         needs_all = translation.key_deserializer or translation.registry
         return options | ({"translation": "all"} if needs_all else {})
@@ -193,7 +196,7 @@ def _respelled(key: bytes, wanted: Schema) -> bytes | None:
         if key.startswith(b"Struct{"):  # What Kafka Connect's StringConverter makes of an object.
             return None
         frame = _core.Frame.decode("plain", (Field("key", first.type),), [key])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return _core.encode_keys(frame)[0]
 

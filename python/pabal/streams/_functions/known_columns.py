@@ -126,6 +126,6 @@ def _spellings(value: object) -> Iterator[object]:
 def _fits(value: object, kind: Type) -> bool:
     try:
         _core.Frame.decode("json", (Field("v", kind),), [to_json({"v": value}).encode()])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True

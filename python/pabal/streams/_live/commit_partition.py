@@ -33,7 +33,7 @@ def complete_fail_over(clients: Clients, program_id: str) -> bool:
     try:
         if len(clients.admin.describe_topic(at.topic).partitions) <= at.partition:
             return False
-    except (errors.UnknownTopicOrPartitionError, errors.TopicAuthorizationFailedError):
+    except errors.UnknownTopicOrPartitionError, errors.TopicAuthorizationFailedError:
         return False
     if not (found := requests.epochs.fail_overs(client, {at: 0})[at]):
         return False

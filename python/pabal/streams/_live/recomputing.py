@@ -128,7 +128,7 @@ class Recomputation:
         return {topic: one for topic, one in outputs if one.stale_before and topic in written}
 
     @contextlib.contextmanager
-    def _alone(self) -> Generator[None, None, None]:
+    def _alone(self) -> Generator[None]:
         """Wait until the earliest claim that is still renewed is this one."""
         try:
             for _ in attempts(math.inf, 0.05, _LOOK_SECONDS):

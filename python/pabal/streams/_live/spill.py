@@ -51,7 +51,7 @@ class Spill:
 
 
 @contextlib.contextmanager
-def temporary_spill(purpose: str, capacity: int) -> Generator[Spill, None, None]:
+def temporary_spill(purpose: str, capacity: int) -> Generator[Spill]:
     """Yield a spill whose file has no name, so that a kill leaves nothing behind."""
     try:
         with contextlib.closing(sqlite3.connect("", isolation_level=None)) as file:

@@ -38,7 +38,7 @@ class StaleRows(NamedTuple):
 
 def stale_rows(
     clients: Clients, topic: str, before: Sequence[int], report: Callable[[float], None]
-) -> Generator[list[StaleRows], None, None]:
+) -> Generator[list[StaleRows]]:
     """Yield by buckets the rows that still have a value, and whose key was not written again.
 
     ``before`` has for each partition the offset at which the new records begin. ``report`` is

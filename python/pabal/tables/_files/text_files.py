@@ -8,7 +8,7 @@ from decimal import Decimal
 from functools import cache
 from itertools import chain
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import INT64
@@ -25,8 +25,6 @@ from pabal.tables._rows.inference import OF_CLASS
 from pabal.tables._rows.json_values import from_json, to_json
 from pabal.tables._rows.layout import Layout
 from pabal.tables._writing.chunks import Chunk, Recipe, chunks_of_values, refusal
-
-_Item = TypeVar("_Item")
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 _NAMES: dict[object, str] = {
@@ -110,9 +108,9 @@ def _json_objects(reader: LineReader, recipe: Recipe, most: int = INT64) -> Iter
             yield objects
 
 
-def _listed(parts: Iterable[_Item], recipe: Recipe, start: int) -> list[_Item]:
+def _listed[Item](parts: Iterable[Item], recipe: Recipe, start: int) -> list[Item]:
     """Return the keys or times of the rows from an index on, or name the row that has none."""
-    found: list[_Item] = []
+    found: list[Item] = []
     try:
         found += parts
     except (TypeError, ValueError) as error:

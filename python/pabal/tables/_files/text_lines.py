@@ -98,7 +98,7 @@ def check_encoding(name: str | None) -> None:
         is_narrow = name and not codecs.lookup(name).name.startswith(("utf-16", "utf-32"))
         if name and is_narrow and b"\r\n".decode(name) != "\r\n":
             raise LookupError
-    except (LookupError, UnicodeError):
+    except LookupError, UnicodeError:
         raise ValueError(f"unknown encoding {name!r}: expected e.g. utf-8 or cp1252") from None
 
 

@@ -8,17 +8,15 @@ from concurrent.futures import Future
 from contextlib import closing
 from functools import partial
 from itertools import islice
-from typing import TypeVar
 
 from pabal._host.daemon_threads import DaemonThreads
-
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 _AHEAD_COUNT = 4
 
 
-def map_ahead(work: Callable[[_Item], _Result], items: Iterable[_Item]) -> Iterator[_Result]:
+def map_ahead[Item, Result](
+    work: Callable[[Item], Result], items: Iterable[Item]
+) -> Iterator[Result]:
     """Like `map`, but threads work on the next items meanwhile. The first one needs no thread.
 
     That saves time only if the work releases the interpreter lock.
@@ -30,7 +28,7 @@ def map_ahead(work: Callable[[_Item], _Result], items: Iterable[_Item]) -> Itera
     """
     items = iter(items)
     yield from map(work, islice(items, 1))
-    pending: deque[Future[_Result]] = deque()
+    pending: deque[Future[Result]] = deque()
     with closing(DaemonThreads("pabal-file")) as threads:
         for item in items:
             pending.append(threads.submit(partial(work, item)))

@@ -211,7 +211,7 @@ class RowDecoder:
                 return self._by_schema(self._schemas, frame, part)
             if part == "value" and self.value_format:
                 raise ValueError(f"it is not in {self.value_format}, as the topic's schema is")
-        except (RegistryUnavailableError, ImportError):
+        except RegistryUnavailableError, ImportError:
             raise
         except Exception as error:  # A deserializer may raise anything.
             hint = "" if self._chosen[part] else f"; {part}_deserializer= chooses another format"

@@ -174,7 +174,7 @@ class FrameReader:
             pass
         self._complete_types(scan)
 
-    def stream(self) -> Generator[Any, None, None]:
+    def stream(self) -> Generator[Any]:
         """Yield record batches, whose columns may change for records that `learn` has not seen."""
         with closing(self._decode(self._scan)) as batches:
             yield from (_compact(self._assembled(batch, self._shown())) for batch in batches)
@@ -270,7 +270,7 @@ class FrameReader:
 
     def _decode(
         self, scan: Scan | HeldRows, examples: Sequence[Record] = (), *, is_learning: bool = False
-    ) -> Generator[_Decoded, None, None]:
+    ) -> Generator[_Decoded]:
         """Yield the records that fit, batch by batch."""
         self._decoder.misfits.clear()
         kept = 0

@@ -41,7 +41,7 @@ class HeldRows:
             for row, key, value in zip(rows, keys, values, strict=True)
         ]
 
-    def batches(self) -> Generator[Any, None, None]:
+    def batches(self) -> Generator[Any]:
         """Yield the rows in their order."""
         for start in range(0, len(self._records), CHUNK_ROWS):
             yield batch_of(self._records[start : start + CHUNK_ROWS])
@@ -66,7 +66,7 @@ class HeldChunks(HeldRows):
             self._batches.append(pa.record_batch(columns, schema=schema))
             first += len(values)
 
-    def batches(self) -> Generator[Any, None, None]:
+    def batches(self) -> Generator[Any]:
         """Yield a batch for each chunk."""
         yield from self._batches
 

@@ -30,7 +30,7 @@ from pabal.tables._rows.unwrapping import Unwrapper, debezium_operation
 from pabal.tables._search.declarations import layout_if_valid
 from pabal.tables._writing.growth import growth_in
 
-Read = Callable[[], Generator[_core.RecordList, None, None]]
+Read = Callable[[], Generator[_core.RecordList]]
 _Identify = Callable[[Record], bytes | None]
 
 _HEADERS = [*DESCRIBING - {FRAME}, SCHEMA_IDS["key"]]

@@ -63,7 +63,7 @@ def precondition(predicate: polars.Expr, term_of: Callable[[str], Term | None]) 
 
     try:
         condition = translated(json.loads(predicate.meta.serialize(format="json")), 0)
-    except (library("polars", "polars").exceptions.PolarsError, RecursionError):
+    except library("polars", "polars").exceptions.PolarsError, RecursionError:
         return None  # It calls Python, for example.
     return None if condition is NULL else call("maybe", condition)
 

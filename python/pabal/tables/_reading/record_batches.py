@@ -34,4 +34,4 @@ def runs_of(partitions: Any) -> Iterator[tuple[int, slice]]:
     """Yield each run of equal numbers in a column of partitions."""
     runs = pc.run_end_encode(partitions)
     ends = runs.run_ends.to_pylist()
-    return zip(runs.values.to_pylist(), map(slice, [0, *ends], ends), strict=True)
+    return zip(runs.values.to_pylist(), map(slice, [0, *ends], ends, strict=False), strict=True)

@@ -17,7 +17,7 @@ from copy import copy
 from datetime import datetime
 from functools import partial
 from itertools import chain, islice
-from typing import Any, TypeVar
+from typing import Any
 
 from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.display import progress_line
@@ -42,8 +42,6 @@ from pabal.tables._search.filtering import Sieve, fields_in
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader, Window
 from pabal.tables._search.terms import LateFieldError, Term
-
-T = TypeVar("T")
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -121,7 +119,7 @@ class Scan:
         """Return a new decoder for the records."""
         return RowDecoder(self.options, self.topic, self.fields)
 
-    def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
+    def rows(self, *, backwards: bool = False) -> Generator[Row]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
         if backwards and self._bookmark.is_used:
             raise TypeError("tail() takes neither group nor positions: use read() or head()")
@@ -138,7 +136,7 @@ class Scan:
         """Return all `rows`, with less work for the garbage collector than `list` would cause."""
         return self.settled(lambda: list_of_rows(self.rows(backwards=backwards)))
 
-    def settled(self, read: Callable[[], T]) -> T:
+    def settled[T](self, read: Callable[[], T]) -> T:
         """Return the result of a pass, which is repeated if a name turns out to be a field."""
         while True:
             try:
@@ -147,19 +145,17 @@ class Scan:
                 self._late_fields.add(error.name)
                 self.where = language.parse(self._text, self._late_fields)
 
-    def records(self, *, backwards: bool = False) -> Generator[Record, None, None]:
+    def records(self, *, backwards: bool = False) -> Generator[Record]:
         """Yield the undecoded records. The caller applies `limit` and a callable filter."""
         with self._chosen(is_merged=True, backwards=backwards) as lists:
             yield from chain.from_iterable(lists)
 
-    def lists(self) -> Generator[RecordList, None, None]:
+    def lists(self) -> Generator[RecordList]:
         """Yield undecoded records in lists, as they arrive. Only each partition is in order."""
         with self._chosen() as lists:
             yield from lists
 
-    def batches(
-        self, decoder: RowDecoder, kept: Callable[[], int]
-    ) -> Generator[ArrowBatch, None, None]:
+    def batches(self, decoder: RowDecoder, kept: Callable[[], int]) -> Generator[ArrowBatch]:
         """Yield the records as Arrow batches. Those of each partition are in order.
 
         The caller may still drop records that it cannot convert. ``kept`` returns how many rows it
@@ -270,7 +266,7 @@ class Scan:
     def _latest_offsets(self) -> OffsetSet:
         decoder = self.decoder()
 
-        def read() -> Generator[RecordList, None, None]:
+        def read() -> Generator[RecordList]:
             sieve = decoder.sieve(None, ignores_names=True)
             if decoder.unwraps and self.options.get("key") is not None:
                 sieve.rewrite(Unwrapper(decoder.registry), returns_stored=True)
@@ -318,7 +314,7 @@ class Scan:
         *,
         is_merged: bool = False,
         backwards: bool = False,
-    ) -> Generator[RecordList, None, None]:
+    ) -> Generator[RecordList]:
         sieve.restrict(self._times, offsets)
         with self._reading(sieve) as (reader, advance):
             ranges = self.ranges

@@ -98,7 +98,7 @@ class TopicStreams:
         schema = planned.polars_frame(planned.empty()).schema
         return library("polars.io.plugins", "polars").register_io_source(frames, schema=schema)
 
-    def _batches(self, reader: FrameReader, way_out: str) -> Generator[Any, None, None]:
+    def _batches(self, reader: FrameReader, way_out: str) -> Generator[Any]:
         schema, known = reader.empty().schema, reader.row_type.columns
         try:
             with closing(reader.stream()) as batches:

@@ -69,7 +69,7 @@ class UnchangedValues:
     def _version(self, record: Record, earlier: _Version | None) -> _Version | None:
         try:
             version = _Version(record, self._translator)
-        except (ValueError, OverflowError):  # Python's dates end with the year 9999.
+        except ValueError, OverflowError:  # Python's dates end with the year 9999.
             return None
         if earlier:
             version.complete_from(earlier)

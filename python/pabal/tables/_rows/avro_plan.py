@@ -208,7 +208,7 @@ class AvroPlan:
         added = {name: defaults[name] for name in defaults if name not in children}
         members = [f"{to_json(name)}:" for name in children]
         members += [f"{to_json(name)}:{default.json}" for name, default in added.items()]
-        texts = list(map(str.__add__, chain("{", repeat(",")), members)) or ["{"]
+        texts = list(map(str.__add__, chain("{", repeat(",")), members, strict=False)) or ["{"]
         texts[len(children) :] = ["".join(texts[len(children) :]) + "}"]
         types = {name: self._nodes[child].type for name, child in children.items()}
         kind = structure_of(types | {name: default.type for name, default in added.items()})

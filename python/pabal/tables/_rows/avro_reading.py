@@ -55,7 +55,7 @@ class AvroReader(AvroExtension):
         """
         try:
             document, reading = self(data, headers, side)
-        except (OSError, RegistryError):
+        except OSError, RegistryError:
             raise  # The registry may be down, or the wrong one.
         except Exception as error:
             raise ValueError(f"the {side} is not valid Avro: {error}") from None

@@ -25,7 +25,7 @@ def topic_spelling(clients: Clients, topic: str, names: Sequence[str]) -> Spelli
     """Return the spelling of a topic's newest keys, if they have one, and these fields."""
     try:
         found = spelling_in(_newest(clients, topic))
-    except (UnknownTopicOrPartitionError, TopicAuthorizationFailedError):
+    except UnknownTopicOrPartitionError, TopicAuthorizationFailedError:
         return None  # A writer need not be allowed to read.
     if found is None or not found.fits(names):
         return None
@@ -37,7 +37,7 @@ def topic_partitioner(clients: Clients, topic: str) -> str | None:
     try:
         count = len(clients.admin.describe_topic(topic).partitions)
         records = _newest(clients, topic) if count > 1 else []
-    except (UnknownTopicOrPartitionError, TopicAuthorizationFailedError):
+    except UnknownTopicOrPartitionError, TopicAuthorizationFailedError:
         return None
     match explain(sorted({(one.key, one.partition) for one in records if one.key}), count):
         case [(name, found)], True if name != "java" and found == count:

@@ -62,7 +62,7 @@ def is_key(wanted: Any, key: Any, layout: Layout) -> bool:
     recipe = "", [*enumerate(meanings)]
     try:
         return _value_of(sought, recipe) == _value_of(values, recipe)
-    except (ValueError, TypeError):  # A deserializer may return anything.
+    except ValueError, TypeError:  # A deserializer may return anything.
         return bool(wanted == key)
 
 

@@ -101,7 +101,7 @@ class Place:
                 value[index] = self.items.completed(item)
         elif cls is tuple and type(self.default) is tuple and len(value) == len(self.default):
             places = (Place(self.path, (), default) for default in self.default)
-            return tuple(map(Place.completed, places, value))
+            return tuple(map(Place.completed, places, value, strict=False))
         if type(self.default) in (list, set, dict):  # The annotation says more.
             return value
         made = self.like_default(value)

@@ -187,5 +187,5 @@ def _fields_of(message: Any) -> object:
             preserving_proto_field_name=True,
             descriptor_pool=message.DESCRIPTOR.file.pool,
         )
-    except (TypeError, ValueError, json_format.Error):  # Such as an Any of an unknown type.
+    except TypeError, ValueError, json_format.Error:  # Such as an Any of an unknown type.
         return message_fields(message)

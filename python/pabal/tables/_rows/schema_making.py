@@ -228,7 +228,7 @@ class GrowingSchema:
                 if may_grow or branch in union:
                     try:
                         datum = convert(value)
-                    except (ValueError, TypeError, ArithmeticError):
+                    except ValueError, TypeError, ArithmeticError:
                         continue
                     if not may_grow or self._branch(union, branch) == branch:
                         return branch, datum

@@ -421,5 +421,5 @@ def _recipe(function: Any) -> object:
 def _is_equal(first: object, second: object) -> bool:
     try:
         return first is second or (type(first) is type(second) and bool(first == second))
-    except (TypeError, ValueError):  # An array has no truth value.
+    except TypeError, ValueError:  # An array has no truth value.
         return False

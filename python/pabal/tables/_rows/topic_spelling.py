@@ -49,7 +49,7 @@ class Spelling:
         values = self._values_of(key_data(key))
         if values is None:
             return key_bytes(key)
-        values = list(map(_as_kind, values, self.kinds))
+        values = list(map(_as_kind, values, self.kinds, strict=False))
         if self.form == "binary" and isinstance(number := values[0], int):
             with suppress(OverflowError):  # No other writer can have such a key.
                 return number.to_bytes(self.size_bytes, "big", signed=True)

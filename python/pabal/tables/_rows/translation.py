@@ -113,7 +113,7 @@ class Translator:
             message: Any = self._decoder.deserialize(*frame)
             kind = message_type(message.DESCRIPTOR) if hasattr(message, "DESCRIPTOR") else None
             return message_fields(message), kind
-        except (OSError, RegistryError, ImportError):
+        except OSError, RegistryError, ImportError:
             raise
         except Exception as error:
             raise ValueError(f"the {side} does not match its schema: {error}") from None
@@ -141,7 +141,7 @@ class Translator:
             if key is None or isinstance(key, bytes):
                 return key
             return (to_json(key) if isinstance(key, datetime) else to_text(key)).encode()
-        except (OSError, RegistryError):
+        except OSError, RegistryError:
             raise
         except Exception as error:
             raise ValueError(f"the key cannot be deserialized: {error}") from None

@@ -106,7 +106,7 @@ def type_for(declared: str, value: object) -> str:
         return declared
     if declared.endswith("[]") and isinstance(value, list):
         kinds = [declared if isinstance(item, list) else declared[:-2] for item in value]
-        return declared if list(map(type_for, kinds, value)) == kinds else "variant"
+        return declared if list(map(type_for, kinds, value, strict=False)) == kinds else "variant"
     text = to_text(value)
     if declared.startswith("decimal") and (match := _DECIMAL.fullmatch(text)):
         precision, scale = precision_and_scale(declared) or (len(text) * 2, len(text))

@@ -151,7 +151,7 @@ class Kinds:
         for row, tag in zip(rows, tags, strict=True):
             try:
                 by_tag[tag].append(row)
-            except (KeyError, TypeError):
+            except KeyError, TypeError:
                 known = ", ".join(map(repr, by_tag))
                 reason = f"expected {self.name}, whose {self.tag} is one of {known}, got {tag!r}"
                 errors.append((row, self.tag, TypeError(reason)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 from pabal import _core
@@ -32,7 +32,7 @@ _RENAMED = {
     "str.len_bytes": "size",
     "list.len": "length",
 }
-_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _TIME_TEXTS: dict[str, Callable[[int], str]] = {
     "date": lambda days: (_EPOCH + timedelta(days)).date().isoformat(),
     "time": lambda count: (_EPOCH + timedelta(microseconds=count)).time().isoformat(),

@@ -113,7 +113,7 @@ def parse(text: str, fields: Set[str] = frozenset()) -> Term:
         at = min((error.offset or len(line) + 1) - 1, len(line))
         reason = _EXAMPLE if "syntax" in error.msg else re.sub(r" \(detected.*", "", error.msg)
         raise FilterError(reason, indent + at) from None
-    except (MemoryError, RecursionError):
+    except MemoryError, RecursionError:
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
     return _Parser(line, indent, fields).condition(tree.body)
 
@@ -221,7 +221,7 @@ class _Parser:
             raise self._error(node, "write the character itself, not its surrogates") from None
         except FilterError:
             raise
-        except (ArithmeticError, ValueError):
+        except ArithmeticError, ValueError:
             raise self._error(node, "the number is too large") from None
         self._depth -= 1
         if term is _HEADERS and not may_be_headers:
@@ -258,7 +258,9 @@ class _Parser:
             case ast.BinOp(_, ast.BitAnd() | ast.BitOr()) | ast.UnaryOp(ast.Invert()):
                 raise self._error(node, "write and, or and not instead of &, | and ~")
             case ast.Compare(first, operators, others):
-                return terms.all_of(map(self._compared, [first, *others], operators, others))
+                return terms.all_of(
+                    map(self._compared, [first, *others], operators, others, strict=False)
+                )
             case ast.Call(ast.Name("len"), [argument], []):
                 term = self._operand(argument)
                 return call("size" if terms.is_raw(term) else "length", term)

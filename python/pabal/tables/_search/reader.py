@@ -184,9 +184,7 @@ class Reader(ExitStack):
             ends = offsets_at(until, starts, ends, look_up)
         return {index: range(firsts[index], ends[index]) for index in sorted(firsts)}
 
-    def read(
-        self, windows: Iterable[Window], *, is_sequential: bool = False
-    ) -> Generator[_Poll, None, None]:
+    def read(self, windows: Iterable[Window], *, is_sequential: bool = False) -> Generator[_Poll]:
         """Yield the matches of each poll, and the windows that it has ended."""
         waiting = list(windows)[::-1]
         at_once = 1 if is_sequential else _PARTITIONS_AT_ONCE

@@ -196,7 +196,7 @@ class Search:
         with closing(self.steps()) as steps:
             yield from (record for record in steps if record is not None)
 
-    def steps(self) -> Generator[Record | None, None, None]:
+    def steps(self) -> Generator[Record | None]:
         """Yield the records, and None several times a second while there is no match."""
         if self._is_started:
             raise RuntimeError("a search runs only once: create a new one")
@@ -220,7 +220,7 @@ class Search:
             finally:
                 self._publish(ending)
 
-    def _records(self) -> Generator[Record | None, None, None]:
+    def _records(self) -> Generator[Record | None]:
         named = self._start.keys() if isinstance(self._start, dict) else set()
         chosen = set(self._reader.connect(self._chosen, named))
         if isinstance(self._start, dict):

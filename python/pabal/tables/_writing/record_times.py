@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from pabal._base.notices import warn
 from pabal.errors import TopicAuthorizationFailedError
@@ -70,7 +70,7 @@ class TimeCheck:
             else:
                 start = max(start, span.stop)
         if time < self._earliest:
-            shown = datetime.fromtimestamp(time / 1000, timezone.utc)
+            shown = datetime.fromtimestamp(time / 1000, UTC)
             raise ValueError(
                 f"the time {shown:%Y-%m-%d %H:%M:%S} UTC is too old{self._fate(time)}; give the "
                 f"topic a longer retention (retention.ms=-1 keeps all), or pass {self._way_out}"

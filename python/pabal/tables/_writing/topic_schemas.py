@@ -59,7 +59,7 @@ class TopicSchemas:
             for part in (part for part in PARTS if part not in chosen):
                 if (schema := latest_schema(client, f"{topic}-{part}")) and schema.id is not None:
                     self._serializers[part] = partial(self._fit, part, schema.id)
-        except (RegistryError, RegistryUnavailableError):
+        except RegistryError, RegistryUnavailableError:
             if login is None or names_a_schema(topic, login):
                 raise
 

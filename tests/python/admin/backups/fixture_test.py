@@ -1,7 +1,7 @@
 """Production data as the fixture of a test."""
 
 import subprocess
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -32,7 +32,7 @@ def write_avro(cluster):
 
 def test_since_takes_recent_records_and_whole_tables(shop, empty, folder):
     shop.create_topic("stock", compact=True)
-    yesterday = datetime.now(timezone.utc) - timedelta(days=1)
+    yesterday = datetime.now(UTC) - timedelta(days=1)
     with shop.producer() as producer:
         for name in ("clicks", "stock", "idle"):
             producer.send(name, b"old", key=b"tea", timestamp=yesterday)

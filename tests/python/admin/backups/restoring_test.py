@@ -1,7 +1,7 @@
 """What a restored cluster has, and what a restore leaves alone."""
 
 import shutil
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from random import Random
 
 import pytest
@@ -143,7 +143,7 @@ def test_retention_counts_from_the_restore(shop, folder, tmp_path):
     def write_old(cluster, topic):
         cluster.create_topic(topic, retention="1h")
         with cluster.producer() as producer:
-            producer.send(topic, b"old", timestamp=datetime.now(timezone.utc) - timedelta(days=30))
+            producer.send(topic, b"old", timestamp=datetime.now(UTC) - timedelta(days=30))
 
     write_old(shop, "clicks")
     pabal.backup(shop, folder)

@@ -1,7 +1,7 @@
 """Restores up to a time."""
 
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -18,7 +18,7 @@ def moment(cluster):
     """Returns a time after all timestamps so far, and before all later ones."""
     chosen = round(time.time() + 0.01, 3)
     cluster.wait_until(lambda: time.time() > chosen + 0.01)
-    return datetime.fromtimestamp(chosen, timezone.utc)
+    return datetime.fromtimestamp(chosen, UTC)
 
 
 def read_all(cluster, topic):
@@ -28,7 +28,7 @@ def read_all(cluster, topic):
 
 @pytest.mark.parametrize("hours", [0, 2])
 def test_a_time_ends_a_log_within_a_compressed_batch(shop, empty, folder, hours):
-    first = datetime.now(timezone.utc) - timedelta(days=1)
+    first = datetime.now(UTC) - timedelta(days=1)
     with shop.producer(compression_type="zstd", linger_ms=60_000) as producer:
         for hour in range(5):
             producer.send("clicks", b"%d" % hour * 99, timestamp=first + timedelta(hours=hour))

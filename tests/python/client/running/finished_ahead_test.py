@@ -121,6 +121,6 @@ def test_any_outcome_within_the_room_and_one_more_poll_survives_a_commit(gap):
     while has_room(len(offsets), offsets[-1] - offsets[0]):
         offsets.append(offsets[-1] + draw.randint(1, gap))
     offsets += range(offsets[-1] + gap, offsets[-1] + 500 * gap, gap)
-    ranges = list(map(range, offsets[1::2], offsets[2::2]))
+    ranges = list(map(range, offsets[1::2], offsets[2::2], strict=False))
     metadata = FinishedRanges(Stamp("A" * 22, 7, 2**41), ranges).metadata(offsets[0])
     assert FinishedRanges.parse(offsets[0], metadata).ranges == ranges

@@ -52,7 +52,7 @@ def sample(hint, name, topic_id):
     for kind, value in (
         (uuid.UUID, topic_id),
         (datetime.timedelta, 0),
-        (datetime.datetime, datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone.utc)),
+        (datetime.datetime, datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)),
         (str, "orders"),
         (bytes, record_batch([b"tea"], 1_700_000_000_000)),
         (float, 0.0),

@@ -387,7 +387,7 @@ def test_a_join_with_an_empty_topic_matches_or_stops(cluster, later):
     left.write([{"a": 1}], keys=[b'{"id":1}'])
     program = cluster.streams(left.name, application_server="off")
     kinds = (make_dataclass("Row", [(name, int)]) for name in "ab")
-    first, second = map(program.table, (left.name, right.name), kinds)
+    first, second = map(program.table, (left.name, right.name), kinds, strict=False)
     first.join(second).to(out := next(NAMES))
     matches = later == b'{"id":1}'
     outcome = nullcontext() if matches else pytest.raises(PabalError, match="with key=")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Callable, Collection
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from functools import reduce
 from operator import and_, or_
@@ -62,7 +62,7 @@ def _parsed(value: Any, like: Any) -> Any:
         case time() if isinstance(value, timedelta):
             return (datetime.min + value).time()
         case datetime() if isinstance(value, datetime):
-            return value.replace(tzinfo=like.tzinfo and timezone.utc)
+            return value.replace(tzinfo=like.tzinfo and UTC)
         case date() | time():
             return type(like).fromisoformat(value.replace("Z", "+00:00"))
     return type(like)(value)

@@ -6,7 +6,7 @@ Where they can, the two values are in the opposite order as text.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
@@ -51,7 +51,7 @@ SAMPLES = {
     "clock": Sample(pa.time64("us"), time(9), time(9, 0, 0, 1)),
     "naive": Sample(pa.timestamp("us"), *_times(None)),
     "nanos": Sample(pa.timestamp("ns"), *_times(None)),
-    "utc": Sample(pa.timestamp("us", "UTC"), *_times(timezone.utc)),
+    "utc": Sample(pa.timestamp("us", "UTC"), *_times(UTC)),
     "seoul": Sample(pa.timestamp("us", "Asia/Seoul"), *_times(ZoneInfo("Asia/Seoul"))),
     "duration": Sample(pa.duration("us"), timedelta(seconds=9), timedelta(seconds=10.000001)),
     "integers": Sample(pa.list_(pa.int64()), [9, 1], [10]),
@@ -81,4 +81,4 @@ def is_same(got: Any, wanted: Any) -> bool:
         return False
     if isinstance(wanted, dict):
         return all(is_same(got[name], wanted[name]) for name in wanted)
-    return not isinstance(wanted, list) or all(map(is_same, got, wanted))
+    return not isinstance(wanted, list) or all(map(is_same, got, wanted, strict=False))

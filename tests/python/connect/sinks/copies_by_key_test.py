@@ -2,7 +2,7 @@
 
 import json
 import uuid
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from random import Random
 
@@ -17,7 +17,7 @@ from support.seed import SEED, seeds
 
 only_sqlite = pytest.mark.parametrize("kind", ["sqlite"])
 
-NOON = datetime(2026, 1, 31, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
 VALUES = {
     "integer": lambda n: n,
     "text": lambda n: ["7", "007", "7.0", "a", "A", "é", "a,b", "[1]"][n],

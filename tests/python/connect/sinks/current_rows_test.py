@@ -128,7 +128,7 @@ def test_keys_are_compared_by_value_as_latest_does(target: Target, cluster) -> N
         spelled = generator.sample(spellings, count)
         keys = [generator.choice(spelled)(generator.randrange(8)) for _ in range(15)]
         values = [{"id": generator.randrange(10**6)} if n % 4 else None for n in range(15)]
-        batches.append(list(map(record, values, keys)))
+        batches.append(list(map(record, values, keys, strict=False)))
     for batch in batches:
         target.task(mode="upsert").write(*batch)
         topic.write([one.value for one in batch], keys=[one.key for one in batch])

@@ -159,7 +159,7 @@ def is_unchanged(case: Case, stored: object, sink: str) -> bool:
     sent = case.json if case.kind == "variant" else parsed(case.json)
     try:
         return meaning(case.kind, stored) == meaning(case.kind, sent)
-    except (ValueError, TypeError, ArithmeticError):
+    except ValueError, TypeError, ArithmeticError:
         return False
 
 

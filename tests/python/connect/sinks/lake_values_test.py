@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from datetime import date, datetime, time, timezone
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 
 import pyarrow as pa
@@ -16,7 +16,7 @@ every_lake = pytest.mark.parametrize("kind", COLUMNAR)
 
 REJECTED = object()
 LONG = "1.234567890123456789"
-NOON = datetime(2026, 1, 31, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
 # For each type, some JSON and what is stored for it.
 VALUES: dict[str, dict[str, object]] = {
     "int64": {'"501"': 501, "1e2": 100, '"00501"': REJECTED, '"1_0"': REJECTED, "2.5": REJECTED},
@@ -77,7 +77,7 @@ def test_what_a_lake_lacks_is_kept_beside_its_substitute(target: Target) -> None
     usual, row = target.rows()
     assert usual.get("_replaced") is None
     assert json.loads(row.pop("_replaced")) == odd
-    last = datetime.max.replace(tzinfo=timezone.utc)
+    last = datetime.max.replace(tzinfo=UTC)
     assert row == {"id": 2, "price": None, "until": last, "days": [date.min]}
 
 

@@ -4,7 +4,7 @@ import io
 import json
 import math
 from contextlib import suppress
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from random import Random
 from typing import Any
@@ -57,7 +57,7 @@ def random_value(random: Random, depth: int = 0) -> tuple[Any, Any]:
             (logical("bytes", "decimal", precision=60, scale=scale), number),
             (logical("int", "date"), at.date()),
             (logical("int", "time-millis"), at.time()),
-            (logical("long", "timestamp-millis"), at.replace(tzinfo=timezone.utc)),
+            (logical("long", "timestamp-millis"), at.replace(tzinfo=UTC)),
             (logical("long", "local-timestamp-micros"), at.replace(microsecond=scale)),
         ]
     )

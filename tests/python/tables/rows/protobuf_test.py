@@ -3,7 +3,7 @@
 import json
 import math
 import pickle
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from random import Random
 
 import pyarrow as pa
@@ -114,7 +114,7 @@ def expected(message, lists_entries=False):
     """Returns the fields that Google's library has read."""
     if message.DESCRIPTOR.name == "Timestamp":
         text = message.ToJsonString()
-        return text if message.nanos % 1000 else message.ToDatetime(timezone.utc)
+        return text if message.nanos % 1000 else message.ToDatetime(UTC)
 
     def item(field, value):
         if field.enum_type:
@@ -189,7 +189,7 @@ def test_a_damaged_record_is_named_or_skipped(cluster, topic):
     for read in (topic.read, topic.to_arrow):
         with pytest.raises(SerializationError, match="offset 2 cannot be deserialized"):
             read()
-    minute = datetime.fromtimestamp(60, timezone.utc)
+    minute = datetime.fromtimestamp(60, UTC)
     with pytest.warns(RuntimeWarning, match="skipped 2 records"):
         assert topic.read(on_error="skip").values == [{"m": minute}, None, {"m": minute}]
     with pytest.warns(RuntimeWarning, match="skipped 2 records"):
@@ -216,7 +216,7 @@ def test_a_timestamp_that_an_edition_writes_as_a_group():
     )
     message = class_in(file, "M")(m={"seconds": 60})
     assert message_reader(message.DESCRIPTOR).of_value(message.SerializeToString()) == {
-        "m": datetime.fromtimestamp(60, timezone.utc)
+        "m": datetime.fromtimestamp(60, UTC)
     }
 
 

@@ -2,7 +2,7 @@
 
 import json
 import random
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import polars as pl
 import pytest
@@ -124,7 +124,7 @@ def test_a_filter_sees_what_the_deserializer_returns(pabal_topic):
 
 
 def test_a_field_wins_over_the_part_of_the_record(pabal_topic):
-    times = [datetime(year, 1, 1, tzinfo=timezone.utc) for year in (2020, 2021, 2022)]
+    times = [datetime(year, 1, 1, tzinfo=UTC) for year in (2020, 2021, 2022)]
     rows = [{"timestamp": at, "key": "own", "value": n} for n, at in enumerate(times)]
     pabal_topic.write(rows, keys=["a", "b", "c"])
     for where in ("timestamp < '2021-06-01T00:00Z'", "value < 2", "key == 'own' and _key > 'a'"):

@@ -2,7 +2,7 @@
 
 import json
 import random
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 
 import pytest
@@ -88,7 +88,7 @@ def test_a_filter_finds(messy, where, expected):
 
 
 def test_a_streams_expression_finds(messy):
-    at = datetime(1970, 1, 1, 0, 0, 9, tzinfo=timezone.utc)
+    at = datetime(1970, 1, 1, 0, 0, 9, tzinfo=UTC)
     for where, expected in [
         (col("amount") > 100, "float text longer"),
         (col("amount") != 80, "float text word longer"),

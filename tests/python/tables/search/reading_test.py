@@ -1,7 +1,7 @@
 """The order, the limits and the end of a search."""
 
 import random
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
@@ -63,7 +63,7 @@ def test_many_partitions_are_not_all_visited_after_each_poll(shelf, monkeypatch)
 
 def test_a_search_starts_at_an_offset_or_a_time_in_chosen_partitions(any_shelf):
     spread(any_shelf, 100, 2)
-    at = datetime.fromtimestamp(0.051, timezone.utc)
+    at = datetime.fromtimestamp(0.051, UTC)
     assert numbers(any_shelf.search(start=at, limit=3)) == [50, 49, 48]
     assert numbers(any_shelf.search(start=at, limit=3, order="oldest")) == [50, 51, 52]
     assert numbers(any_shelf.search(start=1, partitions=[1])) == [3, 1]

@@ -9,14 +9,14 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Any
 
 import pabal
 from pabal.streams import Context, Stream, Table, col, hopping, record, session, tumbling
 
-START = datetime(2025, 6, 1, 10, tzinfo=timezone.utc)
+START = datetime(2025, 6, 1, 10, tzinfo=UTC)
 SOURCES = ("orders", "payments", "calls", "customers", "cards", "menu")
 # No source becomes idle, so only records move the time, however old the archive is.
 IDLE = timedelta(days=36_000)

@@ -10,7 +10,7 @@ import json
 import re
 import shutil
 from collections import Counter
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -59,7 +59,7 @@ CARD = {
     "is_gold": True,
     "rate": 0.25,
     "code": b"\x00\xff",
-    "issued": datetime(2024, 2, 29, 12, 0, 0, 1, timezone.utc),
+    "issued": datetime(2024, 2, 29, 12, 0, 0, 1, UTC),
     "valid_for": timedelta(days=1),
     "tags": ["tea", "käse"],
     "address": {"town": "Ulm", "floor": None},

@@ -25,7 +25,7 @@ _EVENT_BYTES = 200  # What a held event takes besides its contents.
 
 def committed(
     events: Iterable[Event | None], *, ignores_accents: bool = True
-) -> Generator[Event | None, None, None]:
+) -> Generator[Event | None]:
     """Yield the events without the rows that were undone. None is passed on.
 
     The rows of an XA transaction come in the transaction that commits it. ``ignores_accents`` says
