@@ -20,7 +20,7 @@ target_compile_options(pabal_flags INTERFACE -fno-strict-aliasing -fno-omit-fram
 # On aarch64, a multiplication and an addition would be fused, and round differently than on x86-64.
 target_compile_options(pabal_flags INTERFACE -ffp-contract=off)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # False alarms of g++ 12 in std::variant and coroutine frames.
+    # False alarms of g++ in std::variant and coroutine frames.
     target_compile_options(pabal_flags INTERFACE -Wno-maybe-uninitialized -Wno-missing-field-initializers)
 else()
     target_compile_options(pabal_flags INTERFACE -Wno-missing-field-initializers)
@@ -59,7 +59,9 @@ if(PABAL_SHARED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     include(CheckLinkerFlag)
     check_linker_flag(CXX -static-libstdc++ PABAL_HAS_STATIC_LIBSTDCXX)
     if(PABAL_HAS_STATIC_LIBSTDCXX)
-        target_link_options(pabal_flags INTERFACE -static-libstdc++ LINKER:--exclude-libs,libstdc++.a)
+        target_link_options(pabal_flags INTERFACE -static-libstdc++
+            LINKER:--exclude-libs,libstdc++.a
+            LINKER:--version-script=${CMAKE_CURRENT_LIST_DIR}/own_libstdcxx.map)
     endif()
 endif()
 if(PABAL_SANITIZE)
