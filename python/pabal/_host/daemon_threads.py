@@ -10,6 +10,8 @@ from concurrent.futures import Future
 from contextlib import closing
 from typing import Any
 
+from pabal._host import greenlets
+
 
 class DaemonThreads:
     """Begins each call on an idle thread or a new one. If ``most`` are busy, calls wait in order.
@@ -69,6 +71,7 @@ def _work(
                 future.set_result(call())
             except BaseException as error:
                 future.set_exception(error)
+            greenlets.wake_event_loop()
         del call, future  # An idle thread must not keep a dropped client alive.
         idle.release()
     inbox.put(None)

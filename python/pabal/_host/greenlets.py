@@ -5,11 +5,20 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 
 from pabal._base.loaded import loaded
 from pabal._base.real_time import is_true_by, monotonic
 
-__all__ = ["are_threads", "give_way", "poll_aside", "refuse", "start_daemon", "wait_for"]
+__all__ = [
+    "are_threads",
+    "give_way",
+    "poll_aside",
+    "refuse",
+    "start_daemon",
+    "wait_for",
+    "wake_event_loop",
+]
 
 
 _SLICE_SECONDS = 0.05
@@ -29,6 +38,16 @@ def give_way() -> None:
     """Let gevent serve its sockets and timers, which a sleep of zero does not."""
     if are_threads():
         sys.modules["gevent"].sleep(1e-6)
+
+
+def wake_event_loop() -> None:
+    """Let asyncio notice a future that another greenlet of the loop's own thread has finished.
+
+    asyncio takes such a greenlet for the loop itself, and so does not interrupt the loop's wait.
+    """
+    if are_threads() and (running_loop := loaded("asyncio", "get_running_loop")):
+        with suppress(RuntimeError):  # This thread has no loop.
+            running_loop().call_soon_threadsafe(lambda: None)
 
 
 def start_daemon(name: str, function: Callable[[], object]) -> None:
