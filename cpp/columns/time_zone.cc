@@ -73,7 +73,7 @@ const ZonePeriod& rule_at(const ZoneHistory& zone, std::int64_t timestamp) {
 
 void TimeZone::also_search(const std::vector<std::string>& directories) {
     auto& known = zone_database().directories;
-    known.insert(known.end(), directories.begin(), directories.end());
+    known.insert(known.begin(), directories.begin(), directories.end());
 }
 
 Result<TimeZone> TimeZone::named(std::string_view name) {

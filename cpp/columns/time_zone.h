@@ -37,7 +37,7 @@ public:
 
     // An empty name, like the default constructor, gives UTC.
     static Result<TimeZone> named(std::string_view name);
-    // Sets where to look for the zones that the system lacks. Call it before any zone is used.
+    // Sets where to look for zones before the system's folder. Call it before any zone is used.
     static void also_search(const std::vector<std::string>& directories);
 
     bool is_utc() const { return zone_ == nullptr; }

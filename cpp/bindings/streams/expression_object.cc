@@ -14,18 +14,25 @@ namespace {
 // Python shares subtrees, so a few lines can describe a tree that does not fit into memory.
 constexpr std::size_t most_expression_nodes = 200'000;
 
-// Returns where pip and conda install tzdata. Asking zoneinfo would slow down every start.
+// Returns where zoneinfo looks, in its order: conda's tzdata, the system's, and pip's. Their
+// histories can differ. Asking zoneinfo would slow down every start.
 std::vector<std::string> pythons_zone_directories() {
     const auto sys = py::module_::import("sys");
     const auto os = py::module_::import("os");
     const auto path_of = [&](py::handle path) {
         return os.attr("fsencode")(py::str(path)).cast<std::string>();
     };
-    std::vector<std::string> directories;
+    std::vector<std::string> directories{path_of(sys.attr("base_prefix")) + "/share/zoneinfo",
+                                         "/usr/share/zoneinfo"};
+    if (const py::object own = os.attr("getenv")("PYTHONTZPATH"); !own.is_none()) {
+        directories.clear();
+        for (const py::handle entry : own.attr("split")(":")) {
+            if (py::len(entry) > 0) directories.push_back(path_of(entry));
+        }
+    }
     for (const py::handle entry : sys.attr("path")) {
         directories.push_back(path_of(entry) + "/tzdata/zoneinfo");
     }
-    directories.push_back(path_of(sys.attr("base_prefix")) + "/share/zoneinfo");
     return directories;
 }
 
