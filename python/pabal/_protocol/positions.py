@@ -193,11 +193,11 @@ def parse_time(text: str, zone: tzinfo | None = None) -> datetime:
     --------
     >>> parse_time("2026-11-21T10:00:00.000+05").isoformat()
     '2026-11-21T10:00:00+05:00'
-    >>> parse_time("2026-11-21 10:00", timezone.utc).isoformat()
+    >>> parse_time("2026-11-21 10:00", UTC).isoformat()
     '2026-11-21T10:00:00+00:00'
     """
     # `fromisoformat` accepts no z, and no space between a fraction and the zone.
-    strict = re.sub(r" (?=Z$|[+-][\d:]+$)", "", text.upper())
+    strict = re.sub(r"([T ][\d:.,]+) (?=(?:Z|[+-][\d:]+)?$)", r"\1", text.upper())
     try:
         parsed = datetime.fromisoformat(strict)
     except ValueError:

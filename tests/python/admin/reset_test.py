@@ -23,6 +23,8 @@ NOON = datetime(2026, 1, 5, 12, tzinfo=timezone.utc)
         "2026-01-05T12:00",
         "2026-01-05 12:00:00",
         "2026-01-05 12:00:00 +0000",
+        "2026-01-05 12:00:00.000 +0000",
+        "2026-01-05 12:00 ",
         "2026-01-05T12:00:00,0",
         "2026-01-05T12:00:00.000000000Z",
         "2026-01-05T17:00:00.000+05",
@@ -42,7 +44,11 @@ def test_a_time_without_a_zone_is_local() -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["", "noon", "2026-13-05T12:00", "2026-01-05T12:00+99", "12:00", "T12:00Z", "PT", "P"]
+    "text",
+    [
+        *("", "noon", "2026-13-05T12:00", "2026-01-05T12:00+99", "2026-01-05 +0100"),
+        *("12:00", "T12:00Z", "PT", "P"),
+    ],
 )
 def test_other_texts_are_no_position(text: str) -> None:
     with pytest.raises(ValueError, match="invalid position"):
