@@ -97,7 +97,7 @@ def check_commit(venv: Path) -> None:
 
 
 def main() -> None:
-    for choice in sys.argv[1:]:
+    for choice in sys.argv[1:] or ["wheel"]:
         with tempfile.TemporaryDirectory(prefix="pabal-wheels-") as name:
             os.chmod(name, 0o755)
             if choice == "git":
@@ -106,9 +106,11 @@ def main() -> None:
             elif choice == "sdist":
                 print("Installing pabal from the sdist", flush=True)
                 check_sdist(Path(name))
-            else:
+            elif choice == "wheel":
                 print("Trying the wheel", flush=True)
                 check_wheel(Path(name))
+            else:
+                raise SystemExit(f"choose from wheel, sdist and git, not {choice}")
 
 
 if __name__ == "__main__":

@@ -12,11 +12,13 @@ tools="ninja-build python3-venv tzdata"
 
 if [ "$1" = --packages ]; then
     shift
+    parts=""
     packages=$*
     conda=""
     without_root=""
 else
     [ ! -d "$environment" ] || exit 0
+    parts=$*
     packages=$tools
     for part; do
         packages="$packages $(awk -v part="$part" '$1 == part { print $3 }' "$table")"
@@ -52,11 +54,16 @@ has_current_tools() {
         { ! command -v cmake >/dev/null || is_at_least 4.4 cmake --version; }
 }
 
-[ -z "$conda" ] || has_current_tools || use_conda_if_installed
-
 if ! command -v apt-get >/dev/null 2>&1; then
     use_conda_if_installed
     exit 0  # CMake names what is missing, and so do the tests that are skipped.
+fi
+
+if [ -n "$parts" ] && ! has_current_tools; then
+    use_conda_if_installed
+    echo "pabal: compiling needs Python 3.15, GCC 16 and CMake 4.4, or newer ones. Install them," >&2
+    echo 'or install micromamba, from which make fetches them. Then run `make clean build`.' >&2
+    exit 1
 fi
 
 missing_among() {

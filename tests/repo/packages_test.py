@@ -159,6 +159,13 @@ def test_conda_is_taken_where_a_tool_is_too_old(tmp_path, program):
     assert (tmp_path / "build/conda").exists()
 
 
+def test_an_old_tool_is_named_where_conda_cannot_be_used(tmp_path):
+    (tmp_path / ".venv").mkdir()
+    done = install_core_packages(tmp_path, user=0, lacks="nothing", python3="echo Python 3.11.2")
+    assert done.returncode == 1
+    assert re.search("Python 3.15, GCC 16.*micromamba.*make clean", done.stderr, re.DOTALL)
+
+
 def test_conda_does_not_join_a_build_with_the_systems_python(tmp_path):
     (tmp_path / ".venv").mkdir()
     done = install_core_packages(tmp_path, user=1000, lacks="librocksdb-dev")
