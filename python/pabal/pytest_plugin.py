@@ -55,7 +55,6 @@ from contextlib import nullcontext, suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
-from weakref import WeakKeyDictionary
 
 import pytest
 
@@ -184,7 +183,7 @@ class LinkedClusters(NamedTuple):
     link: Link
 
 
-_clusters_of: WeakKeyDictionary[pytest.Item, list[Cluster]] = WeakKeyDictionary()
+_CLUSTERS = pytest.StashKey["list[Cluster]"]()
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 _EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
 _SEARCH = "pabal-fault-search"  # The name of the plugin `FaultSearch`.
@@ -366,7 +365,7 @@ def pytest_runtest_makereport(
 
 
 def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
-    own, shared = _clusters_of.get(item, []), _shared(item.config).used_by(item)
+    own, shared = item.stash.get(_CLUSTERS, []), _shared(item.config).used_by(item)
     if not own and not shared:
         return
     # pytest-timeout does this after a failure, too, but only once the report is made.
@@ -612,7 +611,7 @@ def pabal_streams() -> type[TestDriver]:
 @pytest.fixture
 def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFactory]:
     """A function that starts clusters for one test and closes them after it."""
-    clusters, shared = _clusters_of.setdefault(request.node, []), _shared(request.config)
+    clusters, shared = request.node.stash.setdefault(_CLUSTERS, []), _shared(request.config)
     defaults = shared.options.arguments()
     if "pabal_cluster" in request.fixturenames:
         del defaults["port"]

@@ -7,8 +7,6 @@ from pathlib import Path
 def unpack(archive: Path, directory: Path) -> Path:
     """Extracts the archive into the directory, and returns the directory."""
     with tarfile.open(archive) as packed:
-        # The archives are our own, and other filters would double the time. Debian 12's Python
-        # does not know the argument `filter`.
-        packed.extraction_filter = lambda member, _: member
-        packed.extractall(directory)
+        # The archives are our own, and other filters would double the time.
+        packed.extractall(directory, filter="fully_trusted")
     return directory

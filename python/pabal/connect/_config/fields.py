@@ -106,7 +106,7 @@ def converted(kind: type, name: str, value: object) -> Any:
 def _convert(value: Any, hint: Any) -> Any:
     value = named(value)
     origin, arguments = get_origin(hint) or hint, get_args(hint)
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         return _convert_to_any_of(value, arguments)
     if origin is Literal:
         return arguments[[str(choice) for choice in arguments].index(str(value))]

@@ -165,7 +165,7 @@ def _result_of(label: str, methods: Iterable[Signature]) -> object:
     """The one type of rows, or the union of classes, that the annotations of the methods name."""
     found: list[object] = []
     for returned in (method.returned() for method in methods):
-        is_union = typing.get_origin(returned) in (typing.Union, types.UnionType)
+        is_union = typing.get_origin(returned) is typing.Union
         for choice in typing.get_args(returned) if is_union else (returned,):
             row = item_of(choice) or choice
             if row not in (UNKNOWN, types.NoneType, *found):

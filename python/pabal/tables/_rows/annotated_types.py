@@ -167,10 +167,10 @@ def _required(annotation: Any, outer: tuple[object, ...]) -> ValueType:
         return _of_pydantic_type(annotation)
     if (fields := class_fields(annotation)) is not None:
         return _of_class(annotation, fields, outer)
-    if set(arguments) == {int, float} and origin in (typing.Union, types.UnionType):
+    if set(arguments) == {int, float} and origin is typing.Union:
         return ValueType(name, "real")
     if _is_json(annotation):
-        if origin not in (typing.Union, types.UnionType) and arguments[1:] in (
+        if origin is not typing.Union and arguments[1:] in (
             (),
             (Any,),
             (object,),
@@ -225,7 +225,7 @@ def _fitting(annotation: object, data: object) -> object:
 def _fits(annotation: Any, data: Any) -> bool:
     """Whether JSON data has a type for which `_is_json` holds."""
     origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         return any(_fits(each, data) for each in arguments)
     if origin in (Any, object):
         return True
@@ -243,7 +243,7 @@ def _is_json(annotation: object) -> bool:
     origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
     if origin in (dict, abc.Mapping, abc.MutableMapping):
         return not arguments or (arguments[0] in (str, Any) and _is_json(arguments[1]))
-    if origin in (list, typing.Union, types.UnionType):
+    if origin in (list, typing.Union):
         return all(map(_is_json, arguments))
     return origin in (Any, object, types.NoneType, bool, int, float, str)
 

@@ -115,7 +115,7 @@ class Place:
 def _choices(annotation: object) -> Iterator[Any]:
     annotation = unwrapped(annotation, [])
     origin = typing.get_origin(annotation)
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         for one in typing.get_args(annotation):
             yield from _choices(one)
     elif origin is typing.Literal:

@@ -51,7 +51,7 @@ def without_none(annotation: object) -> tuple[Any, bool]:
     >>> without_none(int | None)
     (<class 'int'>, True)
     """
-    if typing.get_origin(annotation) not in (typing.Union, types.UnionType):
+    if typing.get_origin(annotation) is not typing.Union:
         return annotation, False
     choices = typing.get_args(annotation)
     others = tuple(choice for choice in choices if choice is not types.NoneType)

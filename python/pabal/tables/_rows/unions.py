@@ -65,7 +65,7 @@ def kinds_of(annotation: object) -> Kinds | None:
 
 def _choices(annotation: object, metadata: list[object]) -> list[Any]:
     annotation = unwrapped(annotation, metadata)
-    if typing.get_origin(annotation) not in (typing.Union, types.UnionType):
+    if typing.get_origin(annotation) is not typing.Union:
         return [] if annotation is types.NoneType else [annotation]
     return [each for part in typing.get_args(annotation) for each in _choices(part, metadata)]
 
