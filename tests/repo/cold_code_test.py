@@ -37,12 +37,13 @@ ALLOWED = re.compile(
     r"|broker::Imitation::"  # A cluster for tests answers as an older Kafka.
     r"|controller::Electable::"  # A follower joins the in-sync replicas.
     r"|group::check_share_member_id"  # A share session begins.
-    r"|group::ShareGroup::time_to_reconnect"  # A connection ends.
+    r"|group::(Share|Streams)Group::"  # Their members; g++ resolves these virtual calls.
     r"|log::SegmentRewrite::|runtime::set_aside"  # Repairs, and unclean elections.
     r"|runtime::answer_repair"  # Another replica asks for a range that it has lost.
     r"|metadata::TopicLink::refusal"  # The error for a write to a copy.
     r"|runtime::ControllerLink::catch_up"  # Before a request to the controller.
     r"|runtime::Quorum::fetch)"  # A Fetch of the metadata log.
+    r"|void std::__detail::__to_chars_10_impl"  # Within the C++ library, for a huge float.
 )
 
 

@@ -11,6 +11,7 @@ import pytest
 from support.package import ROOT
 
 COMPILER = shutil.which("clang++-22") or "c++"
+DROPPED = "unused-value" if "clang" in COMPILER else "unused-result"
 PROJECT = f"""
 cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
@@ -66,7 +67,7 @@ def test_only_warnings_about_bugs_are_errors_and_never_for_a_user(tmp_path, warn
 
     done = run("cmake", "--build", build, "--target", "bugs")
     errors = re.findall(r"error: .*\[-Werror(?:,-W|=)(.*)\]", done.stderr)
-    assert errors == (["unused-result", "switch"] if warnings == "ON" else []), done.stderr
+    assert errors == ([DROPPED, "switch"] if warnings == "ON" else []), done.stderr
     assert bool(done.returncode) == bool(errors), done.stderr
 
 

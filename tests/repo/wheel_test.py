@@ -28,6 +28,7 @@ EVERYWHERE = re.compile(r"(ld-linux.*|lib(c|crypto|dl|gcc_s|m|pthread|rt|ssl|std
 # Runs with an empty environment: no PATH, no HOME.
 PROGRAM = """
 import asyncio, bz2, ctypes, json, lzma, pathlib, ssl, uuid
+import compression.zstd
 
 def mapped(pid="self"):
     lines = pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines()

@@ -42,6 +42,8 @@ QUICK_START = (
     *("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:-PrintWarnings"),
     *("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"),
     *("-XX:MetaspaceSize=256m", "-Xmn32m"),
+    # Kafka uses both, and Java would print warnings.
+    *("-Dsun.misc.unsafe.memory.access=allow", "--enable-native-access=ALL-UNNAMED"),
 )
 FULL_SPEED = ("-XX:+UseG1GC",)
 

@@ -36,6 +36,9 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
     return f"{os.environ.get('LD_PRELOAD', '')} {library}"
 
 
+needs_memfd = pytest.mark.skipif(not hasattr(os, "memfd_create"), reason="conda's Python lacks it")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "refused", "outcome"),
@@ -44,7 +47,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
         ("epoll_create1", 1, "raise the limit with ulimit -n"),
         ("epoll_ctl", 1, "epoll cannot watch"),
         ("eventfd", 1, "cannot open a descriptor for the client"),
-        ("memfd_create", 1, "0 worked"),
+        pytest.param("memfd_create", 1, "0 worked", marks=needs_memfd),
         ("mmap", 1, "cannot allocate memory"),
         ("open", 1, "too many open files"),
         ("opendir", 1, "too many open files"),

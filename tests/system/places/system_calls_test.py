@@ -29,10 +29,11 @@ cluster.close()
 ends = [broker._changes[-1][1] for broker in cluster.brokers]
 print(json.dumps([running, syncs() - before, ends]))
 """
+# In Python's process, the OpenSSL may be conda's, which lacks kernel TLS.
 SECURED = """
 import pabal
 
-with pabal.Cluster(security=pabal.Security()) as cluster:
+with pabal.Cluster(security=pabal.Security(), isolation="process") as cluster:
     orders = cluster.create_topic("orders")
     orders.write(["tea"])
     assert orders.read().values == ["tea"]

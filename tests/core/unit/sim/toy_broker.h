@@ -101,7 +101,8 @@ private:
                 const auto third = line.find(' ', second + 1);
                 topic.partitions = std::stoi(line.substr(first + 1));
                 topic.synced = line[second + 1] == '1';
-                topic.id = TopicId(*Uuid::parse(line.substr(third + 1)));
+                // A disk that rots may have damaged it.
+                topic.id = TopicId(Uuid::parse(line.substr(third + 1)).value_or(Uuid()));
                 topics_[line.substr(0, first)] = topic;
             }
         }
