@@ -41,7 +41,7 @@ def content_of(value: Any, *, keeps_nan: bool = False) -> Any:
         return value.value
     if dataclasses.is_dataclass(type(value)):
         return {name: getattr(value, name) for name in field_names(type(value))}
-    for method in ("_asdict", "model_dump"):  # Of a named tuple, and of pydantic.
+    for method in ("model_dump", "_asdict"):  # Of pydantic, and of a named tuple.
         if hasattr(value, method) and not isinstance(value, type):
             return getattr(value, method)()
     return _scalar_in(value)

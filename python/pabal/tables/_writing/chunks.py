@@ -8,6 +8,7 @@ from datetime import date, datetime, time
 from enum import Enum
 from functools import cached_property, lru_cache, partial
 from itertools import groupby
+from operator import methodcaller
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import text, timestamp
@@ -240,10 +241,12 @@ def _fields_for(kind: type) -> Reader | None:
     """Return how the core reads the fields of a row; None for plain values and copied records."""
     if issubclass(kind, Row | Record | Enum | str | int | float):
         return None
-    has_dump = hasattr(kind, "_asdict") or hasattr(kind, "model_dump")
     if is_dataclass(kind) and isinstance(names := ROW(kind), tuple):
         return names
-    return content_of if has_dump or issubclass(kind, Mapping) else None
+    if issubclass(kind, Mapping) or hasattr(kind, "_asdict"):
+        return content_of
+    # pydantic is slow to refuse the attributes for which `content_of` would ask first.
+    return methodcaller("model_dump") if hasattr(kind, "model_dump") else None
 
 
 def _refuse(recipe: Recipe, index: int, error: BaseException) -> None:
