@@ -150,9 +150,9 @@ def test_the_readme_quotes_the_measured_figures() -> None:
         return list(map(float, re.findall(r"\*\*([\d.]+)\*\*", line)))
 
     _, cost = ratios("Java producer, neither syncs")
-    rate, _ = ratios("Java producer(?:, defaults)?")
+    rate, _ = ratios("Java producer")
     assert figures(readme, "times") == {f"{cost:.1f} times"}
-    assert "three quarters of Kafka's" in readme and 0.7 < rate < 0.8
+    assert f"about {100 * round(rate, 1):.0f} % of Kafka's" in readme
     start = re.findall(r"^\| start until.*", page, re.MULTILINE)
     assert figures(readme, "m?s") == figures(start[0], "m?s")
 
