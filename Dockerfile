@@ -18,7 +18,7 @@ COPY dist/ /wheels/
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
 # For backups in a bucket. `make image` downloads it, since a build may not reach an index.
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels/image obstore || \
-    /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.12'
+    /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.12.1'
 
 FROM system
 COPY --from=package /opt/pabal /opt/pabal

@@ -102,7 +102,7 @@ image: wheel image-libraries
 	BUILDAH_FORMAT=docker $(CONTAINER_ENGINE) build $(if $(BASE),--build-arg BASE=$(BASE)) -t pabal .
 
 image-libraries: $(VENV)/.created
-	$(BIN)/pip download --quiet --only-binary :all: --dest dist/image 'obstore>=0.12'
+	$(BIN)/pip download --quiet --only-binary :all: --dest dist/image 'obstore>=0.12.1'
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
