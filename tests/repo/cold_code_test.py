@@ -37,7 +37,10 @@ ALLOWED = re.compile(
     r"|broker::Imitation::"  # A cluster for tests answers as an older Kafka.
     r"|controller::Electable::"  # A follower joins the in-sync replicas.
     r"|group::check_share_member_id"  # A share session begins.
-    r"|group::(Share|Streams)Group::"  # Their members; g++ resolves these virtual calls.
+    r"|group::ShareGroup::time_to_reconnect"  # A connection ends.
+    # The coordinator's upkeep of its groups. g++ resolves these virtual calls.
+    r"|group::(Share|Streams)Group::(abandon|deadline|elapsed|memory_bytes|metadata_changed"
+    r"|snapshot|state|subscribes)\("
     r"|log::SegmentRewrite::|runtime::set_aside"  # Repairs, and unclean elections.
     r"|runtime::answer_repair"  # Another replica asks for a range that it has lost.
     r"|metadata::TopicLink::refusal"  # The error for a write to a copy.

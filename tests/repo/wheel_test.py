@@ -155,7 +155,7 @@ def test_the_wheel_is_small_and_supports_manylinux(wheel: Path) -> None:
     with zipfile.ZipFile(wheel) as archive:
         size = {each.filename.rpartition("/")[2]: each.file_size for each in archive.infolist()}
     # The package has one copy of the core; only the simulator contains another, built with probes.
-    assert size["pabal-server"] < size["libpabal.so"] / 5
+    assert size["pabal-server"] < size["libpabal.so"] / 8
     extension = next(name for name in size if name.startswith("_core."))
     assert size[extension] < size["libpabal.so"] / 2
     assert re.search(r"-manylinux_2_\d+_(x86_64|aarch64)\.whl$", wheel.name)
