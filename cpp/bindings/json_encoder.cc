@@ -3,6 +3,7 @@
 #include <datetime.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstring>
 #include <utility>
@@ -21,10 +22,6 @@ namespace {
 constexpr int deepest = 1000;
 // A decimal with more digits has another type.
 constexpr std::size_t usual_decimal_digits = 38;
-
-py::object called(py::handle function, PyObject* argument) {
-    return call_python(function, {&argument, 1});
-}
 
 void check_depth(int depth) {
     if (depth >= deepest) throw py::value_error("a value is nested too deeply, or contains itself");
@@ -67,7 +64,7 @@ py::object plain_data(const py::object& value, py::handle content_of, int depth)
             items[at] = plain_data(items[at], content_of, depth + 1);
         return items;
     }
-    const py::object content = called(content_of, value.ptr());
+    const py::object content = call_python(content_of, std::array{value.ptr()});
     return content.is(value) ? value : plain_data(content, content_of, depth + 1);
 }
 
@@ -93,7 +90,7 @@ std::string_view own_text(const py::object& text) {
 }  // namespace
 
 py::object content_by(const py::object& reader, PyObject* object) {
-    if (!PyTuple_CheckExact(reader.ptr())) return called(reader, object);
+    if (!PyTuple_CheckExact(reader.ptr())) return call_python(reader, std::array{object});
     py::dict fields;
     for (const py::handle name : py::reinterpret_borrow<py::tuple>(reader))
         fields[name] = py::handle(object).attr(name);
@@ -273,7 +270,7 @@ void JsonEncoder::put_name(PyObject* name) {
     const auto held = py::reinterpret_borrow<py::object>(name);
     is_plain_ = false;
     if (skips_others_) return put("\"\"");
-    put_text(called(kept("json_name", &name_text), name).ptr());
+    put_text(call_python(kept("json_name", &name_text), std::array{name}).ptr());
 }
 
 void JsonEncoder::put_text(PyObject* text) {
@@ -324,10 +321,10 @@ void JsonEncoder::put_other(PyObject* value, int depth) {
         put_date(value);
         return put('"');
     }
-    py::object reader = called(hook_, py::type::handle_of(value).ptr());
+    py::object reader = call_python(hook_, std::array{py::type::handle_of(value).ptr()});
     if (PyUnicode_Check(reader.ptr())) {
         if (own_text(reader) == "uuid" ? put_uuid(value) : put_decimal(value)) return;
-        reader = called(hook_, reinterpret_cast<PyObject*>(&PyBaseObject_Type));
+        reader = call_python(hook_, std::array{reinterpret_cast<PyObject*>(&PyBaseObject_Type)});
     }
     const py::object content = content_by(reader, value);
     if (!PyBytes_CheckExact(content.ptr())) return put_value(content.ptr(), depth + 1);
@@ -348,7 +345,8 @@ bool JsonEncoder::put_datetime(PyObject* moment) {
         if (!key.is_none() && !PyUnicode_CheckExact(key.ptr())) return false;
         py::object held;
         note_hidden('z', key.is_none() ? "" : utf8_of(key.ptr(), &held));
-        in_utc = called(py::handle(moment).attr("astimezone"), PyDateTime_TimeZone_UTC);
+        in_utc =
+            call_python(py::handle(moment).attr("astimezone"), std::array{PyDateTime_TimeZone_UTC});
         moment = in_utc.ptr();
     }
     put('"');

@@ -1,6 +1,7 @@
 #include "bindings/streams/row_codec.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -68,11 +69,6 @@ ValueForm value_form(const py::object& value, const std::string& path) {
     }
     if (value.attr("by_keyword").cast<bool>() && !keys.empty()) form.keywords = py::tuple(keys);
     return form;
-}
-
-py::object call_with(const py::object& function, py::handle argument) {
-    PyObject* pointer = argument.ptr();
-    return call_python(function, {&pointer, 1});
 }
 
 // The first exception of each row that has one, as (row, field, exception).
@@ -149,7 +145,7 @@ public:
                             : column.kind == columns::Kind::list    ? list(from, row)
                                                                     : scalars.object(column, row);
         current_ = &form;
-        return form.load ? call_with(form.load, object) : object;
+        return form.load ? call_python(form.load, std::array{object.ptr()}) : object;
     }
 
     py::object structure(const FormColumn& from, std::size_t row) {
@@ -206,7 +202,8 @@ public:
                 if (!form.is_optional) refuse(form, value);
                 return columns::append_null(to);
             }
-            const py::object dumped = form.dump ? call_with(form.dump, value) : py::object();
+            const py::object dumped =
+                form.dump ? call_python(form.dump, std::array{value.ptr()}) : py::object();
             append_content(form, dumped ? py::handle(dumped) : value, to);
             columns::finish_row(to);
         } catch (const py::error_already_set& error) {
