@@ -34,7 +34,7 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
     }
     const bool is_key = std::string_view(what) == "key";
     const bool is_value = std::string_view(what) == "value";
-    if (is_key || (is_value && PyDict_Check(from))) {
+    if (is_key || (is_value && PyAnyDict_Check(from))) {
         encoded_ = pybind11::reinterpret_steal<pybind11::object>(
             is_key ? call_package("sent_key", "(O)", from)
                    : guarded([&] { return sent_json(from).release().ptr(); }));

@@ -92,8 +92,8 @@ void SendArguments::convert(const embedded::RecordAppender& appender) {
 
 std::span<const record::RecordHeader> HeadersArgument::convert(py::handle from) {
     header_pairs_ = py::reinterpret_steal<py::object>(
-        py::isinstance<py::dict>(from)
-            ? PyDict_Items(from.ptr())
+        PyAnyDict_Check(from.ptr())
+            ? PyMapping_Items(from.ptr())
             : PySequence_Fast(from.ptr(), "headers must be a dict or pairs of a name and a value"));
     if (!header_pairs_) throw py::error_already_set();
     headers_.reserve(static_cast<std::size_t>(PySequence_Fast_GET_SIZE(header_pairs_.ptr())));

@@ -32,6 +32,17 @@ def test_send_writes_the_bytes_of_write(cluster):
         assert [at.value for at in second.read()] == [at.value for at in first.read()] * 2
 
 
+def test_a_frozendict_is_sent_like_a_dict(cluster):
+    topic = cluster.create_topic("frozen", 1)
+    with cluster.producer() as producer:
+        for kind in (dict, frozendict):
+            producer.send(topic, kind(cups=2), key=kind(id=1), headers=kind(by="ann"))
+            producer.send_many(topic, [kind(cups=2)], keys=[kind(id=1)], headers=kind(by="ann"))
+    with cluster.consumer(topic) as consumer:
+        sent = [(at.key, at.value, list(at.headers)) for at in consumer.read()]
+    assert sent == [(b'{"id":1}', b'{"cups":2}', [("by", b"ann")])] * 4
+
+
 def test_what_it_accepted_before_keeps_its_own_spelling():
     noon = datetime(2026, 1, 1, 12, tzinfo=timezone(timedelta(hours=9)))
     row = {"at": noon, "pair": Pair(1, 2), "tea": random_rows.Labelled.TEA, "sum": Decimal("1E+1")}

@@ -13,7 +13,7 @@ from pabal._client.serializing.object_contents import as_data
 
 def key_data(key: object) -> Any:
     """Return a key as `as_data` does, but with Python's times for those of NumPy."""
-    if isinstance(key, dict):
+    if isinstance(key, dict | frozendict):
         key = {name: _as_time(item) for name, item in key.items()}
     return as_data(_as_time(key))
 
