@@ -264,13 +264,16 @@ private:
 // It stays on, and collects everything else meanwhile.
 py::list list_of_rows(const py::iterable& given) {
     const py::iterator rows = py::iter(given);
-    const auto name = py::reinterpret_steal<py::object>(PyUnicode_InternFromString("headers"));
+    const py::object headers = owned(PyUnicode_InternFromString("headers"));
+    const py::object value = owned(PyUnicode_InternFromString("value"));
     py::list list;
     HiddenObjects hidden;
     while (const py::object row = next_item(rows)) {
         list.append(row);
         hidden.add(row);
-        hidden.add(py::getattr(row, name));
+        hidden.add(py::getattr(row, headers));
+        const py::object fields = py::getattr(row, value);
+        if (PyDict_CheckExact(fields.ptr())) hidden.add(fields);
     }
     return list;
 }
