@@ -400,7 +400,7 @@ class ConsumerSettings(ClientSettings, total=False):
         Where to start reading a partition without a committed offset, or whose committed offset is
         no longer in the log: ``"earliest"``, ``"latest"``, ``"none"`` to raise an error, or a
         `timedelta` for the records of that age at most. Kafka's ``"by_duration:PT1H"`` works, too.
-        None chooses ``"earliest"`` with a group, and ``"latest"`` without one.
+        None is ``"earliest"``, except that a consumer without a group starts at the end.
     enable_auto_commit : True
         Whether to commit offsets automatically.
     auto_commit_interval_ms : 5_000

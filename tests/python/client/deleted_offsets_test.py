@@ -48,6 +48,13 @@ def test_a_group_reads_the_rest_and_names_the_deleted_offsets(cluster, name, cap
     assert warnings_in(caplog) == [f"offsets 2 to 5 of {name}-0 were deleted before they were read"]
 
 
+def test_a_consumer_without_a_group_reads_the_rest_too(cluster, name):
+    with cluster.consumer(name) as consumer:
+        assert consumer.position((name, 0)) == 10
+        consumer.seek((name, 0), 2)
+        assert poll(consumer) == [6, 7, 8, 9]
+
+
 def test_a_skip_that_the_user_has_chosen_is_announced(cluster, name, caplog):
     with cluster.consumer(name, group=name, since="latest") as consumer:
         eventually(lambda: poller_of(consumer).core.states().get((name, 0), [0])[0] == 10)

@@ -48,6 +48,29 @@ def committed(cluster, group):
         return sum(admin.list_group_offsets(group).values())
 
 
+@pytest.mark.parametrize("wait", [True, False])
+@pytest.mark.parametrize("is_explicit", [False, True])
+def test_a_call_of_commit_passes_no_failed_send(
+    cluster, orders, bills, producer, wait, is_explicit
+):
+    with suppress(MessageTooLargeError), cluster.consumer(orders, group=orders) as consumer:
+        for order in consumer.read():
+            producer.send(bills, LARGE)
+            consumer.commit({(orders, 0): order.offset + 1} if is_explicit else None, wait=wait)
+    assert committed(cluster, orders) == 0
+
+
+def test_a_call_of_commit_waits_for_the_sends(cluster, orders, bills):
+    with (
+        cluster.producer(linger_ms=60_000) as producer,
+        cluster.consumer(orders, group=orders) as consumer,
+    ):
+        for order in consumer.read():
+            producer.send(bills, b"paid")
+            consumer.commit()
+            assert len(bills) == committed(cluster, orders) == order.offset + 1
+
+
 @pytest.mark.parametrize("reader", ["loop", "poll", "run", "queue"])
 @pytest.mark.parametrize("way", WAYS)
 def test_the_work_goes_on(cluster, orders, bills, producer, way, reader):

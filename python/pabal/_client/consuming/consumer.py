@@ -136,7 +136,7 @@ class Consumer(Connected):
             check_may_change(given, f"a consumer in group {self._group}")
         is_start_given = self._group is not None or options["auto_offset_reset"] is not None
         if options["auto_offset_reset"] is None:
-            options["auto_offset_reset"] = "latest" if self._group is None else "earliest"
+            options["auto_offset_reset"] = "earliest"
         self._bootstrap = bootstrap_text(servers)
         options["reports_creation"] = is_connected_to(self._bootstrap)
         listeners = {
@@ -571,6 +571,9 @@ class Consumer(Connected):
     ) -> None:
         """Commit offsets for the group, from which its members continue after a rebalance.
 
+        Unless ``enable_auto_commit=False``, the call first waits for the records that you have sent
+        with pabal's producers, and raises their error, as an automatic commit does.
+
         After a timeout, Ctrl-C or another interruption, the commit may still succeed. It is safe
         to repeat it.
 
@@ -580,8 +583,8 @@ class Consumer(Connected):
             For each partition the offset of the next record to read. By default the current
             positions of all assigned partitions, before any record that will be repeated.
         wait : bool
-            With ``wait=False``, the call returns at once. If the commit then fails, the next
-            `commit` or `close` raises the error.
+            With ``wait=False``, the call does not wait for the coordinator. If the commit then
+            fails, the next `commit` or `close` raises the error.
         timeout : str, timedelta or float
             How long to wait for the group's coordinator, in seconds.
 

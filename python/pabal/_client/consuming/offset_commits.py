@@ -100,6 +100,11 @@ class OffsetCommits:
         """Commit for the user. Without waiting, an error is raised by the next `finish`."""
         yield from self.finish(None)
         self._prepared.clear()
+        try:
+            yield from self._await_sends(limit)
+        except errors.KafkaError:
+            self._has_raised_send_error = True
+            raise
         if wait:
             yield from self._commit(positions, limit)
             on_success()
@@ -207,7 +212,13 @@ class OffsetCommits:
         positions = [new for new in self._new() if only is None or new.partition in only]
         if not positions:
             return
-        marks = self._sends.marks()
+        yield from self._await_sends(limit)
+        self._prepared.clear()
+        yield from self._commit(positions, time_until(deadline))
+
+    def _await_sends(self, limit: float) -> Steps[None]:
+        """Wait for the sends of the work, and raise their error."""
+        deadline, marks = monotonic() + limit, self._sends.marks()
         while not self._sends.have_ended(marks):
             if not time_until(deadline):
                 late = f"the records that the work has sent took over {limit:.1f} s"
@@ -215,8 +226,6 @@ class OffsetCommits:
             yield _SENDS_PAUSE
         if (error := self._sends.error()) is not None:
             raise error
-        self._prepared.clear()
-        yield from self._commit(positions, time_until(deadline))
 
     def described(self, positions: list[ReadPosition]) -> list[ReadPosition]:
         """Return the positions, with the records that a run has finished beyond them."""

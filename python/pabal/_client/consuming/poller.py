@@ -80,7 +80,7 @@ class Poller:
         self.max_poll_records: int = options["max_poll_records"]
         self.call_seconds: float = options["default_api_timeout_ms"] / 1000
         self.reads_committed: bool = options["isolation_level"] == "read_committed"
-        self.subscription = Subscription(core, options, since)
+        self.subscription = Subscription(core, options, since, starts_at_end=not is_start_given)
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
         self.start = StartOffsets(core, is_given=is_start_given)

@@ -1,7 +1,7 @@
 """Where a consumer without a group starts, if the user has chosen no position.
 
-The core starts it at the end of the log. A read or a run that stops at the end would get nothing
-there, and so moves it to the first record.
+Its `Subscription` starts it at the end of the log. A read or a run that stops at the end would get
+nothing there, and so moves it to the first record.
 """
 
 from __future__ import annotations

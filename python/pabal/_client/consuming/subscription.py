@@ -27,10 +27,16 @@ class Subscription:
     """Passes a consumer's topics to the core, in the form that its group protocol needs."""
 
     def __init__(
-        self, core: _core.Consumer, options: Mapping[str, Any], since: Bound | None
+        self,
+        core: _core.Consumer,
+        options: Mapping[str, Any],
+        since: Bound | None,
+        *,
+        starts_at_end: bool,
     ) -> None:
         self._core = core
         self._since = since  # Where new partitions start, without a group.
+        self._starts_at_end = starts_at_end
         self._has_group: bool = options["group_id"] is not None
         self._is_classic: bool = options["group_protocol"] == "classic"
         self._may_fall_back: bool = options["may_fall_back"]
@@ -82,6 +88,8 @@ class Subscription:
             committed = yield from answer(self._core.committed(new, self._call_seconds))
         elif new and self._since is not None:
             starts = yield from offsets_of(self._core, new, self._since, self._call_seconds)
+        elif self._starts_at_end:
+            starts = dict.fromkeys(new, -1)  # The core looks the end up.
         self._core.assign(partitions, committed)
         for partition, offset in starts.items():
             self._core.seek(partition, offset, LOG_END)
