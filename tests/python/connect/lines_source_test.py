@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -44,6 +45,36 @@ def test_a_rotated_file_is_read_to_its_end_first(path: Path) -> None:
     path.rename(path.with_suffix(".1")).write_bytes(b"a\nb\nunfinished")
     path.write_bytes(b"c\n")
     assert [r.raw_value for rest in items for r in rest] == [b"b", b"unfinished", b"c"]
+
+
+def rotated(path: Path, suffix: str, data: bytes, age: int) -> None:
+    (old := path.with_name(path.name + suffix)).write_bytes(data)
+    os.utime(old, (10**9 - age,) * 2)
+
+
+@pytest.mark.parametrize("new", [b"", b"e\n"])
+@pytest.mark.parametrize("suffixes", [".3 .2 .1", "-20260101 -20260102 .2026-01-03_10"])
+def test_rotations_during_a_stop_lose_no_line(path: Path, suffixes: str, new: bytes) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    path.write_bytes(b"a\n")
+    assert lines(reader) == [b"a"]
+    contents = [b"before the first start\n", b"a\nb\nunfinished", b"c\nd\n"]
+    for suffix, data, age in zip(suffixes.split(), contents, (3, 2, 1), strict=True):
+        rotated(path, suffix, data, age)
+    for suffix in (".0.gz", ".bak"):
+        rotated(path, suffix, b"no line of the log\n", 0)
+    path.write_bytes(new)
+    sent = [record.raw_value for record in reader.read_singly()]
+    assert sent == [b"b", b"unfinished", b"c", b"d", *new.split()]
+
+
+def test_the_rest_of_a_truncated_file_is_read_from_its_copy(path: Path) -> None:
+    path.write_bytes(b"a\n")
+    items = Reader(LinesSource(path, "visits")).items()
+    next(items)
+    rotated(path, ".1", b"a\nb\n", 0)
+    path.write_bytes(b"c\n")
+    assert [r.raw_value for rest in items for r in rest] == [b"b", b"c"]
 
 
 def test_configuration_and_offset_of_kafka_connect_are_taken_over(path: Path) -> None:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import math
 import os
+import re
 import stat
 import zlib
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import KW_ONLY, dataclass, replace
 from io import BufferedReader
 from pathlib import Path
@@ -26,6 +27,7 @@ from pabal.tables._files.text_lines import LineReader, Place, WrongEncoding, che
 FileOffset = dict[str, int]
 
 _HEAD_BYTES = 1024
+_ROTATION = r"[._-][\d._-]*\d"  # The number or date that is added to the name of a rotated file.
 _WARNING_SECONDS = 10.0  # A writer may take so long to end a line.
 
 
@@ -36,7 +38,8 @@ class LinesSource(PollingSource[FileOffset]):
     Parameters
     ----------
     path : path
-        The file. After it was rotated or truncated, the new one is read from its start.
+        The file. After it was rotated or truncated, the source finishes the old one, and reads the
+        new one from its start.
     topic : str
         The topic to which the lines are sent.
     max_line_bytes : int
@@ -113,11 +116,12 @@ class LinesSource(PollingSource[FileOffset]):
             raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"position": 0}}')
         while True:
             self._stat()
-            with open(self.path, "rb") as file:
-                try:
-                    yield from self._follow(file, offset)
-                except ValueError as error:
-                    raise ConfigError(f"{self.path}: {error}") from None
+            try:
+                with open(self.path, "rb") as file:
+                    offset = yield from self._follow(file, offset)
+                yield from self._finish_rotated(offset)
+            except ValueError as error:
+                raise ConfigError(f"{self.path}: {error}") from None
             self.context.log.warning("%s is a new file: reading it from its start", self.path)
             offset = {"position": 0}
 
@@ -127,19 +131,37 @@ class LinesSource(PollingSource[FileOffset]):
             raise ConfigError(f"{self.path} is not a regular file")
         return facts
 
-    def _follow(self, file: BufferedReader, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
-        """Yield lines until the file is truncated, or is rotated and read to its end."""
+    def _finish_rotated(self, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
+        """Yield the rest of the rotated file that has this offset, and all that were rotated later."""
+        path = Path(self.path)
+        pattern = re.compile(re.escape(path.name) + _ROTATION)
+        rotated = [one for one in path.parent.glob("*[0-9]") if pattern.fullmatch(one.name)]
+        with ExitStack() as stack:  # They are opened first, because a rotation renames them all.
+            later: list[BufferedReader] = []
+            for one in sorted(rotated, key=lambda one: one.stat().st_mtime_ns, reverse=True):
+                later.append(stack.enter_context(one.open("rb")))
+                if "head" in offset and _has_offset(later[-1].fileno(), offset):
+                    break
+            else:
+                return
+            while later:
+                file = later.pop()
+                yield from self._follow(file, offset, has_ended=bool(later))
+                offset = {"position": 0}
+
+    def _follow(
+        self, file: BufferedReader, offset: FileOffset, *, has_ended: bool = False
+    ) -> Generator[SourceItem[FileOffset], None, FileOffset]:
+        """Yield lines until the file is truncated, or is rotated and read; return the offset."""
         descriptor = file.fileno()
         settle = None if self.settle_seconds == math.inf else self.settle_seconds
         unfinished_at = 0.0  # When only a line without an end was left.
         while True:
             position = self._position = offset["position"]
-            now, is_rotated = real_time.monotonic(), self._is_rotated(descriptor)
-            checksum = zlib.crc32(os.pread(descriptor, min(position, _HEAD_BYTES), 0))
-            facts = os.fstat(descriptor)
-            if facts.st_size < position or offset.get("head", checksum) != checksum:
-                return
-            age = abs(real_time.since_1970() - facts.st_mtime)
+            now, is_rotated = real_time.monotonic(), has_ended or self._is_rotated(descriptor)
+            if not _has_offset(descriptor, offset):
+                return offset
+            age = abs(real_time.since_1970() - os.fstat(descriptor).st_mtime)
             is_complete = is_rotated or settle is not None and age >= settle
             try:
                 lines, end, has_rest = self._lines(file, position, is_complete)
@@ -150,13 +172,12 @@ class LinesSource(PollingSource[FileOffset]):
             is_overdue = self._is_awaited or age > _WARNING_SECONDS
             self._is_holding_back = has_rest and not lines and settle is None and is_overdue
             if lines:
-                checksum = zlib.crc32(os.pread(descriptor, min(end, _HEAD_BYTES), 0))
-                offset = {"position": end, "head": checksum}
+                offset = {"position": end, "head": _head(descriptor, end)}
                 yield SourceBatch(self.topic, lines, offset=offset)
                 # A writer that never rests may always have such a line.
                 self._complete_at = max(self._complete_at, unfinished_at)
             elif is_rotated:
-                return
+                return offset
             else:
                 if not has_rest or settle is None:
                     self._complete_at = now
@@ -193,3 +214,13 @@ class LinesSource(PollingSource[FileOffset]):
         except FileNotFoundError:
             return False
         return named.st_size > 0 and not os.path.samestat(named, os.fstat(file))
+
+
+def _head(file: int, position: int) -> int:
+    return zlib.crc32(os.pread(file, min(position, _HEAD_BYTES), 0))
+
+
+def _has_offset(file: int, offset: FileOffset) -> bool:
+    """Return whether an offset may be one of this file. Those of Kafka Connect have no checksum."""
+    head = _head(file, position := offset["position"])
+    return os.fstat(file).st_size >= position and offset.get("head", head) == head
