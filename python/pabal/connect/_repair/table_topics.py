@@ -97,6 +97,13 @@ class TableTopics:
         """Return how a topic's keys with these fields are spelled, if a source can follow that."""
         return None
 
+    def partitioner(self, topic: str) -> str | None:
+        """Return the partitioner that has placed a topic's keys, if a source has to follow it."""
+        return None
+
+    def place_by(self, topic: str, partitioner: str) -> None:
+        """Have a partitioner place the keys of the later batches for a topic."""
+
     def is_whole(self, topic: str) -> bool:
         """Return whether retention has deleted none of a topic's records."""
         return True

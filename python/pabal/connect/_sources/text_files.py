@@ -1,7 +1,7 @@
 """`CsvSource` and `JsonLinesSource`: the rows of a file, or of the files in a folder.
 
 The offset has the `Progress` of each file by its name, and the types of the topic's columns. It
-has a spelling too if the topic's keys had another one than the source's own.
+has a spelling and a partitioner too if the topic's keys had other ones than the source's own.
 """
 
 from __future__ import annotations
@@ -52,6 +52,7 @@ from pabal.tables._rows.type_names import widened
 FilesOffset = dict[str, Any]
 _Items = Iterator[SourceItem[FilesOffset]]
 
+_FOLLOWED = {"spelling", "partitioner"}
 _FIELDS = {"files", "columns"}
 _MAX_FILES = 2000  # The offset has to fit into a record.
 _GONE_FILES = 100  # So many are remembered, since some programs delete a file to save it.
@@ -190,7 +191,7 @@ class _FileSource(PollingSource[FilesOffset]):
 
     def read(self, offset: FilesOffset | None) -> _Items:
         self._offset = offset or {"files": {}, "columns": {}}
-        if not isinstance(self._offset, dict) or self._offset.keys() - {"spelling"} != _FIELDS:
+        if not isinstance(self._offset, dict) or self._offset.keys() - _FOLLOWED != _FIELDS:
             raise ConfigError(f"invalid offset {offset!r}: expected the fields files and columns")
         started_at = monotonic()
         folder, wanted = self._listing()
@@ -372,12 +373,22 @@ class _FileSource(PollingSource[FilesOffset]):
             record = SourceRecord(self.topic, data, offset=None)
             self.context.reject(record, f"{name}, line {line}: {reason}")
         headers = {changes.COLUMNS: changes.encode_columns(types)}
+        if keys:
+            self._follow_partitioner(is_first=not known)
         if keys and (spelling := self._spelling(keys[0], is_first=not known)):
             keys = [_respelled(keys[0], spelling)]
             if spelling.form in ("bare", "array"):  # Such keys do not name their fields.
                 headers[KEY] = to_json(dict.fromkeys(spelling.names)).encode()
         offset = self._store(name, progress)
         yield SourceBatch(self.topic, values, *keys, offset=offset, headers=headers)
+
+    def _follow_partitioner(self, *, is_first: bool) -> None:
+        """Have the keys placed as the topic's were before the first rows."""
+        topics = self.context._topics
+        if is_first and (found := topics.partitioner(self.topic)):
+            self._offset = {**self._offset, "partitioner": found}
+        if stored := self._offset.get("partitioner"):
+            topics.place_by(self.topic, stored)
 
     def _spelling(self, keys: list[bytes], *, is_first: bool) -> Spelling | None:
         """Return the spelling that the topic had before the first rows, unless it is their own."""

@@ -13,6 +13,7 @@ from pabal import errors
 from pabal._base.duration import seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, since_1970
+from pabal._client.producing.partitioners import partitions_for
 from pabal._core import total_bytes
 from pabal.connect._api import ConfigError, Offset, Source, SourceBatch, SourceRecord
 from pabal.connect._claims import Claims
@@ -396,6 +397,12 @@ class _Sender:
             self._send_all([result for one in records_of(batch) for result in self._pipeline(one)])
             return
         self._use(topic)
+        if partitioner := self._live_topics.partitioners.get(topic):
+            count = self._producer._core.partitions(topic)
+            places = partitions_for(keys, count, partitioner=partitioner)
+            for value, key, place in zip(values, keys, places, strict=True):
+                self._send(topic, value, key, headers, partition=place)
+            return
         if values:
             largest = max(map(len, filter(None, values)), default=0)
             self._largest = max(self._largest, (largest, topic))

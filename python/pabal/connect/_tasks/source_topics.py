@@ -16,7 +16,7 @@ from pabal.connect._repair.table_topics import Origin, Replacement, SnapshotRequ
 from pabal.connect._tasks.pipeline import Pipeline
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows.followed_keys import topic_spelling
+from pabal.tables._rows.followed_keys import topic_partitioner, topic_spelling
 from pabal.tables._rows.topic_spelling import Spelling
 
 # A replacement finds deleted rows in the topic, which therefore has to keep each row's newest
@@ -37,6 +37,7 @@ class LiveTopics(TableTopics):
     def __init__(self, task: Task, claims: MutableSet[str], refused: Mapping[str, str]) -> None:
         self.watched: dict[str, bool] = {}  # Whether the table has a key.
         self.repaired: set[str] = set()
+        self.partitioners: dict[str, str] = {}  # Where they are not the producer's.
         self.live: list[Comparison] = []  # They have to see the records that are sent.
         self.pipeline = Pipeline(task)
         self._task = task
@@ -72,6 +73,12 @@ class LiveTopics(TableTopics):
     def spelling(self, topic: str, names: Sequence[str]) -> Spelling | None:
         # Transforms may change the topic and the key, and a converter spells keys itself.
         return topic_spelling(self._clients, topic, names) if self.pipeline.is_empty else None
+
+    def partitioner(self, topic: str) -> str | None:
+        return topic_partitioner(self._clients, topic) if self.pipeline.is_empty else None
+
+    def place_by(self, topic: str, partitioner: str) -> None:
+        self.partitioners[topic] = partitioner
 
     def is_whole(self, topic: str) -> bool:
         return not any(self._offsets(topic, "earliest"))

@@ -347,6 +347,22 @@ def stored(cluster, topic):
         return list(consumer.read())
 
 
+@pytest.mark.parametrize("partitioner", ["java", "confluent-kafka", "sarama"])
+def test_a_source_keeps_the_hash_that_its_topic_had(cluster, worker, tmp_path, partitioner):
+    topic, path = cluster.create_topic(next(NAMES), partitions=5), tmp_path / "ids.csv"
+    topic.write([{"id": number} for number in range(60)], key="id", partitioner=partitioner)
+    path.write_text("id\n" + "".join(f"{number}\n" for number in range(30)))
+    worker.create(topic.name, CsvSource(path, topic.name, key=["id"]))
+    worker.wait_until_caught_up(timeout=120)
+    topic.write([{}] * 300, keys=[b"99"] * 300, partition=0)
+    worker.restart(topic.name)
+    path.write_text("id\n" + "".join(f"{number}\n" for number in range(60)))
+    worker.wait_until_caught_up(timeout=120)
+    worker.delete(topic.name)
+    places = Counter((one.key, one.partition) for one in stored(cluster, topic) if one.key != b"99")
+    assert list(places.values()) == [2] * 60
+
+
 @pytest.mark.parametrize(("first", "kept"), [([], b'{"id":%d}'), ([b"0"], b"%d")])
 def test_a_source_keeps_its_spelling(cluster, worker, tmp_path, first, kept):
     topic, path = cluster.create_topic(next(NAMES), partitions=1), tmp_path / "ids.csv"
