@@ -18,7 +18,8 @@ from system.ecosystem.programs import kafka_streams_command
 
 PABAL, KAFKA, QUIX, BYTEWAX = "pabal", "Kafka Streams", "Quix Streams", "Bytewax"
 APPLICATIONS = Path(__file__).with_name("applications")
-PACKAGES = ("quixstreams==3.28.1", "bytewax[kafka]==0.21.1", "orjson")
+PACKAGES = ("quixstreams==3.28.2", "bytewax[kafka]==0.21.1", "orjson")
+PYTHON_OF_PACKAGES = "python=3.12"  # Bytewax has no release for a later one.
 # The time of a compiler thread that has ended could not be subtracted.
 JAVA_OPTIONS = (*FULL_SPEED, "-Xms2g", "-Xmx2g", "-XX:-UseDynamicNumberOfCompilerThreads")
 
@@ -113,7 +114,7 @@ def is_available(system: str) -> bool:
     """Returns whether a system can be installed, and reports it if not."""
     try:
         command(system)
-    except (KafkaMissing, subprocess.SubprocessError) as error:
+    except (KafkaMissing, FileNotFoundError, subprocess.SubprocessError) as error:
         print(f"NOT COMPARED WITH {system.upper()}: {error}", file=sys.stderr)
         return False
     return True
@@ -124,7 +125,9 @@ def _python_of_others() -> str:
     folder = Path.home() / ".cache" / "pabal" / "streams-benchmark"
     python, installed = str(folder / "bin" / "python"), folder / "installed"
     if not installed.exists() or installed.read_text() != " ".join(PACKAGES):
-        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
+        create = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(folder)]
+        channel = ["--override-channels", "--channel", "conda-forge"]
+        subprocess.run([*create, *channel, PYTHON_OF_PACKAGES, "pip"], check=True)
         subprocess.run([python, "-m", "pip", "install", "-q", *PACKAGES], check=True, timeout=600)
         installed.write_text(" ".join(PACKAGES))
     return python
