@@ -67,8 +67,12 @@ class Task:
         self.rejected: dict[int, str] = {}  # Reasons by offset.
         self.sink: Any = configured({**config, "topics": [partition.topic]})
         self.sink.context = Context("copy", reject=self._reject, topic_ids={partition.topic: "id"})
-        self.sink.open()
-        self.offset = self.sink.offsets([partition]).get(partition, 0)
+        try:
+            self.sink.open()
+            self.offset = self.sink.offsets([partition]).get(partition, 0)
+        except BaseException:
+            self.sink.close()  # As a worker does.
+            raise
 
     def _reject(self, rejected: Any, reason: str) -> None:
         self.rejected[place_of(rejected)[2]] = reason
