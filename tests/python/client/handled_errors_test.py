@@ -10,7 +10,7 @@ from operator import methodcaller
 import pytest
 
 from pabal._host import ending
-from pabal.errors import MessageTooLargeError
+from pabal.errors import MessageTooLargeError, RequestTimedOutError
 from support.clients_world import PATIENCE, eventually, fresh
 
 LARGE = bytes(2000)
@@ -58,6 +58,32 @@ def test_a_call_of_commit_passes_no_failed_send(
             producer.send(bills, LARGE)
             consumer.commit({(orders, 0): order.offset + 1} if is_explicit else None, wait=wait)
     assert committed(cluster, orders) == 0
+
+
+def test_a_commit_that_times_out_excuses_no_send(cluster, orders, bills, producer):
+    with cluster.consumer(orders, group=orders, auto_commit_interval_ms=0) as consumer:
+        assert consumer.poll(PATIENCE)
+        with cluster.delay_response("Produce", "1h") as fault:
+            sent = producer.send(bills, LARGE)
+            fault.wait()
+            with pytest.raises(RequestTimedOutError):
+                consumer.commit(timeout=0)
+        eventually(sent.done)
+        with pytest.raises(MessageTooLargeError):
+            consumer.poll(PATIENCE)
+
+
+async def test_commits_that_wait_for_sends_keep_their_order(cluster, orders, bills):
+    async with (
+        cluster.aio.producer() as producer,
+        cluster.aio.consumer(orders, group=orders) as consumer,
+    ):
+        assert await consumer.poll(PATIENCE)
+        for first in range(0, 200, 10):
+            await producer.send(bills, b"paid")
+            offsets = range(first, first + 10)
+            await asyncio.gather(*(consumer.commit({(orders, 0): one}) for one in offsets))
+            assert committed(cluster, orders) == offsets[-1]
 
 
 def test_a_call_of_commit_waits_for_the_sends(cluster, orders, bills):

@@ -591,8 +591,8 @@ class Consumer(Connected):
         Raises
         ------
         pabal.errors.KafkaError
-            If the coordinator refuses; `UnknownMemberIdError` if the consumer was removed from its
-            group, e.g. after ``max_poll_interval_ms``.
+            If a send has failed, or the coordinator refuses; `UnknownMemberIdError` if the consumer
+            was removed from its group, e.g. after ``max_poll_interval_ms``.
 
         Examples
         --------

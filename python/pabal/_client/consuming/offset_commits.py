@@ -69,6 +69,7 @@ class OffsetCommits:
         self._is_unanswered = False  # The core may still be sending a commit that was interrupted.
         self._sends = WorkSends()
         self._has_raised_send_error = False
+        self._waiting: list[object] = []  # The user's commits that wait for sends, in their order.
         # The next automatic commit, and the sends that it waits for.
         self._prepared: dict[Partition, ReadPosition] = {}
         self._marks: Marks = []
@@ -100,11 +101,14 @@ class OffsetCommits:
         """Commit for the user. Without waiting, an error is raised by the next `finish`."""
         yield from self.finish(None)
         self._prepared.clear()
+        self._waiting.append(turn := object())
         try:
-            yield from self._await_sends(limit)
-        except errors.KafkaError:
+            limit = yield from self._await_sends(limit, lambda: self._waiting[0] is turn)
+        finally:
+            self._waiting.remove(turn)
+        if (error := self._sends.error()) is not None:
             self._has_raised_send_error = True
-            raise
+            raise error
         if wait:
             yield from self._commit(positions, limit)
             on_success()
@@ -169,7 +173,7 @@ class OffsetCommits:
                 self._advance_revision()
                 if self._sends.error() and self._is_idle():
                     self._sends.excuse()
-        if not self._prepared or not self._sends.have_ended(self._marks):
+        if not self._prepared or self._waiting or not self._sends.have_ended(self._marks):
             return
         if (error := self._sends.error()) is not None:
             self._has_raised_send_error = True
@@ -205,27 +209,29 @@ class OffsetCommits:
 
     def commit_finished(self, limit: float, only: set[Partition] | None = None) -> Steps[None]:
         """Wait for the sends of the work, and commit the finished records."""
-        deadline = monotonic() + limit
         self._collect()
         if self._running:
             self._forget_committed()  # These commits may still fail.
         positions = [new for new in self._new() if only is None or new.partition in only]
         if not positions:
             return
-        yield from self._await_sends(limit)
+        left = yield from self._await_sends(limit)
+        if (error := self._sends.error()) is not None:
+            raise error
         self._prepared.clear()
-        yield from self._commit(positions, time_until(deadline))
+        yield from self._commit(positions, left)
 
-    def _await_sends(self, limit: float) -> Steps[None]:
-        """Wait for the sends of the work, and raise their error."""
+    def _await_sends(
+        self, limit: float, has_turn: Callable[[], bool] = lambda: True
+    ) -> Steps[float]:
+        """Wait until the sends of the work have ended, and return the time that is left."""
         deadline, marks = monotonic() + limit, self._sends.marks()
-        while not self._sends.have_ended(marks):
+        while marks and not (self._sends.have_ended(marks) and has_turn()):
             if not time_until(deadline):
                 late = f"the records that the work has sent took over {limit:.1f} s"
                 raise errors.RequestTimedOutError(late)
             yield _SENDS_PAUSE
-        if (error := self._sends.error()) is not None:
-            raise error
+        return time_until(deadline)
 
     def described(self, positions: list[ReadPosition]) -> list[ReadPosition]:
         """Return the positions, with the records that a run has finished beyond them."""
