@@ -47,34 +47,58 @@ def test_a_rotated_file_is_read_to_its_end_first(path: Path) -> None:
     assert [r.raw_value for rest in items for r in rest] == [b"b", b"unfinished", b"c"]
 
 
-def rotated(path: Path, suffix: str, data: bytes, age: int) -> None:
-    (old := path.with_name(path.name + suffix)).write_bytes(data)
-    os.utime(old, (10**9 - age,) * 2)
+def write_beside(path: Path, files: dict[str, bytes]) -> None:
+    for suffix, data in files.items():
+        path.with_name(path.name + suffix).write_bytes(data)
+
+
+def rest_of(items) -> list[bytes]:
+    return [record.raw_value for records in items for record in records]
 
 
 @pytest.mark.parametrize("new", [b"", b"e\n"])
-@pytest.mark.parametrize("suffixes", [".3 .2 .1", "-20260101 -20260102 .2026-01-03_10"])
+@pytest.mark.parametrize(
+    "suffixes",
+    [".11 .10 .9", "-20251231 -20260101 -20260102", ".2026-01-31_9 .2026-01-31_10 .2026-02-01_0"],
+)
 def test_rotations_during_a_stop_lose_no_line(path: Path, suffixes: str, new: bytes) -> None:
     reader = Reader(LinesSource(path, "visits"))
     path.write_bytes(b"a\n")
     assert lines(reader) == [b"a"]
-    contents = [b"before the first start\n", b"a\nb\nunfinished", b"c\nd\n"]
-    for suffix, data, age in zip(suffixes.split(), contents, (3, 2, 1), strict=True):
-        rotated(path, suffix, data, age)
-    for suffix in (".0.gz", ".bak"):
-        rotated(path, suffix, b"no line of the log\n", 0)
-    path.write_bytes(new)
+    earlier, unfinished, later = suffixes.split()
+    write_beside(path, {later: b"c\nd\n", unfinished: b"a\nb\nhalf", earlier: b"too old\n"})
+    write_beside(path, dict.fromkeys((".0.gz", ".bak", "_2"), b"no line of the log\n") | {"": new})
+    path.with_name(path.name + ".0").mkdir()
     sent = [record.raw_value for record in reader.read_singly()]
-    assert sent == [b"b", b"unfinished", b"c", b"d", *new.split()]
+    assert sent == [b"b", b"half", b"c", b"d", *new.split()]
+
+
+def test_a_rotation_while_the_source_catches_up_loses_no_line(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits"))
+    path.write_bytes(b"a\n")
+    assert lines(reader) == [b"a"]
+    write_beside(path, {".1": b"a\nb\n", "": b"c\n"})
+    next(items := reader.items())
+    for old, new in ((".1", ".2"), ("", ".1")):
+        path.with_name(path.name + old).rename(path.with_name(path.name + new))
+    path.write_bytes(b"d\n")
+    assert rest_of(items) == [b"c", b"d"]
 
 
 def test_the_rest_of_a_truncated_file_is_read_from_its_copy(path: Path) -> None:
     path.write_bytes(b"a\n")
-    items = Reader(LinesSource(path, "visits")).items()
-    next(items)
-    rotated(path, ".1", b"a\nb\n", 0)
-    path.write_bytes(b"c\n")
-    assert [r.raw_value for rest in items for r in rest] == [b"b", b"c"]
+    next(items := Reader(LinesSource(path, "visits")).items())
+    write_beside(path, {".1": b"a\nb\n", "": b"c\n"})
+    assert rest_of(items) == [b"b", b"c"]
+
+
+def test_an_older_file_with_the_same_header_is_not_sent(path: Path) -> None:
+    write_beside(path, {".1": b"header\nyesterday\n", "": b"header\n"})
+    os.utime(path.with_name(path.name + ".1"), (0, 0))
+    next(items := Reader(LinesSource(path, "visits")).items())
+    path.unlink()
+    path.write_bytes(b"header\ntoday\n")
+    assert rest_of(items) == [b"header", b"today"]
 
 
 def test_configuration_and_offset_of_kafka_connect_are_taken_over(path: Path) -> None:

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 import math
 import os
-import re
 import stat
 import zlib
 from collections.abc import Generator, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, replace
 from io import BufferedReader
 from pathlib import Path
@@ -22,12 +21,13 @@ from pabal._base.plurals import counted
 from pabal.connect._api import ConfigError, Part, SourceBatch, SourceItem
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sources.polling import PollingSource
+from pabal.connect._sources.rotations import rotated_since
 from pabal.tables._files.text_lines import LineReader, Place, WrongEncoding, check_encoding
 
 FileOffset = dict[str, int]
 
 _HEAD_BYTES = 1024
-_ROTATION = r"[._-][\d._-]*\d"  # The number or date that is added to the name of a rotated file.
+_NEW_FILE = "%s is a new file: reading it from its start"
 _WARNING_SECONDS = 10.0  # A writer may take so long to end a line.
 
 
@@ -76,6 +76,7 @@ class LinesSource(PollingSource[FileOffset]):
         except ValueError as error:
             raise ConfigError(str(error)) from None
         self._position = 0
+        self._read_mtime = 0.0  # Of the file that has given the last lines.
         self._problem = ""
         self._is_awaited = self._is_holding_back = False
 
@@ -114,16 +115,19 @@ class LinesSource(PollingSource[FileOffset]):
         position = offset.get("position") if isinstance(offset, dict) else None
         if not isinstance(position, int) or position < 0:
             raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"position": 0}}')
+        is_replaced = False
         while True:
             self._stat()
             try:
                 with open(self.path, "rb") as file:
+                    if is_replaced or not _has_offset(file, offset):
+                        yield from self._finish_rotated(offset)
+                        self.context.log.warning(_NEW_FILE, self.path)
+                        offset = {"position": 0}
                     offset = yield from self._follow(file, offset)
-                yield from self._finish_rotated(offset)
             except ValueError as error:
                 raise ConfigError(f"{self.path}: {error}") from None
-            self.context.log.warning("%s is a new file: reading it from its start", self.path)
-            offset = {"position": 0}
+            is_replaced = True
 
     def _stat(self) -> os.stat_result:
         facts = os.stat(self.path)
@@ -132,21 +136,16 @@ class LinesSource(PollingSource[FileOffset]):
         return facts
 
     def _finish_rotated(self, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
-        """Yield the rest of the rotated file that has this offset, and all that were rotated later."""
-        path = Path(self.path)
-        pattern = re.compile(re.escape(path.name) + _ROTATION)
-        rotated = [one for one in path.parent.glob("*[0-9]") if pattern.fullmatch(one.name)]
-        with ExitStack() as stack:  # They are opened first, because a rotation renames them all.
-            later: list[BufferedReader] = []
-            for one in sorted(rotated, key=lambda one: one.stat().st_mtime_ns, reverse=True):
-                later.append(stack.enter_context(one.open("rb")))
-                if "head" in offset and _has_offset(later[-1].fileno(), offset):
-                    break
-            else:
-                return
-            while later:
-                file = later.pop()
-                yield from self._follow(file, offset, has_ended=bool(later))
+        """Yield the rest of the rotated file that has this offset, and the later ones."""
+
+        def is_unfinished(file: BufferedReader) -> bool:
+            # An older file may begin with the same header.
+            is_recent = os.fstat(file.fileno()).st_mtime >= self._read_mtime
+            return is_recent and "head" in offset and _has_offset(file, offset)
+
+        with rotated_since(Path(self.path), is_unfinished) as files:
+            for file in files:
+                yield from self._follow(file, offset, has_ended=file is not files[-1])
                 offset = {"position": 0}
 
     def _follow(
@@ -159,9 +158,10 @@ class LinesSource(PollingSource[FileOffset]):
         while True:
             position = self._position = offset["position"]
             now, is_rotated = real_time.monotonic(), has_ended or self._is_rotated(descriptor)
-            if not _has_offset(descriptor, offset):
+            if not _has_offset(file, offset):
                 return offset
-            age = abs(real_time.since_1970() - os.fstat(descriptor).st_mtime)
+            mtime = os.fstat(descriptor).st_mtime
+            age = abs(real_time.since_1970() - mtime)
             is_complete = is_rotated or settle is not None and age >= settle
             try:
                 lines, end, has_rest = self._lines(file, position, is_complete)
@@ -172,7 +172,7 @@ class LinesSource(PollingSource[FileOffset]):
             is_overdue = self._is_awaited or age > _WARNING_SECONDS
             self._is_holding_back = has_rest and not lines and settle is None and is_overdue
             if lines:
-                offset = {"position": end, "head": _head(descriptor, end)}
+                offset, self._read_mtime = {"position": end, "head": _head(file, end)}, mtime
                 yield SourceBatch(self.topic, lines, offset=offset)
                 # A writer that never rests may always have such a line.
                 self._complete_at = max(self._complete_at, unfinished_at)
@@ -216,11 +216,11 @@ class LinesSource(PollingSource[FileOffset]):
         return named.st_size > 0 and not os.path.samestat(named, os.fstat(file))
 
 
-def _head(file: int, position: int) -> int:
-    return zlib.crc32(os.pread(file, min(position, _HEAD_BYTES), 0))
+def _head(file: BufferedReader, position: int) -> int:
+    return zlib.crc32(os.pread(file.fileno(), min(position, _HEAD_BYTES), 0))
 
 
-def _has_offset(file: int, offset: FileOffset) -> bool:
+def _has_offset(file: BufferedReader, offset: FileOffset) -> bool:
     """Return whether an offset may be one of this file. Those of Kafka Connect have no checksum."""
     head = _head(file, position := offset["position"])
-    return os.fstat(file).st_size >= position and offset.get("head", head) == head
+    return os.fstat(file.fileno()).st_size >= position and offset.get("head", head) == head
