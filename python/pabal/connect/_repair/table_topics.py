@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from pabal._client.settings import PartitionerName
 from pabal.connect._source_items import Offset, SourceBatch
 from pabal.tables._rows.topic_spelling import Spelling
 
@@ -97,11 +98,11 @@ class TableTopics:
         """Return how a topic's keys with these fields are spelled, if a source can follow that."""
         return None
 
-    def partitioner(self, topic: str) -> str | None:
+    def partitioner(self, topic: str) -> PartitionerName | None:
         """Return the partitioner that has placed a topic's keys, if a source has to follow it."""
         return None
 
-    def place_by(self, topic: str, partitioner: str) -> None:
+    def place_by(self, topic: str, partitioner: PartitionerName) -> None:
         """Have a partitioner place the keys of the later batches for a topic."""
 
     def is_whole(self, topic: str) -> bool:

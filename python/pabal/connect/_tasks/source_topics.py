@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Literal
 
 from pabal import errors
+from pabal._client.settings import PartitionerName
 from pabal.connect._config.error import ConfigError, TopicRefused
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.snapshot_diff import Comparison
@@ -37,7 +38,7 @@ class LiveTopics(TableTopics):
     def __init__(self, task: Task, claims: MutableSet[str], refused: Mapping[str, str]) -> None:
         self.watched: dict[str, bool] = {}  # Whether the table has a key.
         self.repaired: set[str] = set()
-        self.partitioners: dict[str, str] = {}  # Where they are not the producer's.
+        self.partitioners: dict[str, PartitionerName] = {}  # Where they are not the producer's.
         self.live: list[Comparison] = []  # They have to see the records that are sent.
         self.pipeline = Pipeline(task)
         self._task = task
@@ -74,10 +75,10 @@ class LiveTopics(TableTopics):
         # Transforms may change the topic and the key, and a converter spells keys itself.
         return topic_spelling(self._clients, topic, names) if self.pipeline.is_empty else None
 
-    def partitioner(self, topic: str) -> str | None:
+    def partitioner(self, topic: str) -> PartitionerName | None:
         return topic_partitioner(self._clients, topic) if self.pipeline.is_empty else None
 
-    def place_by(self, topic: str, partitioner: str) -> None:
+    def place_by(self, topic: str, partitioner: PartitionerName) -> None:
         self.partitioners[topic] = partitioner
 
     def is_whole(self, topic: str) -> bool:

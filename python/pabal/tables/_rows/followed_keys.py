@@ -11,6 +11,7 @@ from dataclasses import asdict, replace
 from typing import Any
 
 from pabal._client.producing.placement import explain
+from pabal._client.settings import PartitionerName
 from pabal._protocol.records import Record
 from pabal.admin._internal_topics.clients import Clients
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
@@ -32,7 +33,7 @@ def topic_spelling(clients: Clients, topic: str, names: Sequence[str]) -> Spelli
     return replace(found, names=found.names or tuple(names))
 
 
-def topic_partitioner(clients: Clients, topic: str) -> str | None:
+def topic_partitioner(clients: Clients, topic: str) -> PartitionerName | None:
     """Return the partitioner that has clearly placed a topic's newest keys, unless it is Java's."""
     try:
         count = len(clients.admin.describe_topic(topic).partitions)
@@ -41,7 +42,7 @@ def topic_partitioner(clients: Clients, topic: str) -> str | None:
         return None
     match explain(sorted({(one.key, one.partition) for one in records if one.key}), count):
         case [(name, found)], True if name != "java" and found == count:
-            return str(name)
+            return name
     return None
 
 
