@@ -70,8 +70,8 @@ def address(server: Server) -> str:
 
 @contextmanager
 def source_with(topics: Mapping[str, Workload]) -> Iterator[Server]:
-    """Runs a server with these empty topics."""
-    with closing(Pabal()) as source:
+    """Runs a server with these empty topics. A sync for each batch would slow `fill` down."""
+    with closing(Pabal({"pabal.sync.replicas": "none"})) as source:
         with pabal.Admin(address(source)) as admin:
             for topic, workload in topics.items():
                 admin.create_topic(topic, workload.partitions)
