@@ -50,7 +50,7 @@ bool Partition::may_claim_end() {
     const Offset end = log_->log_end_offset();
     if (durable_end_ >= end) return true;
     if (!becomes_durable(end)) want_flush();
-    return false;
+    return leads();  // A leader fetches for a link, and acknowledges nothing to its source.
 }
 
 bool Partition::becomes_durable(Offset end) const {

@@ -306,3 +306,18 @@ def test_the_minimum_of_replicas_is_raised_up_to_the_replicas_of_the_copy():
         assert minimum("clicks") == "1"
         link.promote()
         assert setting(tokyo, "min.insync.replicas", "payments") == "2"
+
+
+def test_a_copy_that_syncs_each_record_goes_on_fetching_meanwhile(seoul):
+    orders = seoul.topic("orders")
+    with small_cluster(config={"log.flush.interval.messages": 1}) as tokyo:
+        link = tokyo.link(seoul, topics="orders")
+        link.wait_until_in_sync()
+        copy = tokyo.topic("orders")
+        with tokyo.stall_disk():
+            for _ in range(3):
+                orders.write(["tea"], partition=0)
+                tokyo.wait_until(lambda: copy.size_bytes() == orders.size_bytes())
+            assert len(copy) == 0  # Readers get only what is on the disk.
+        link.wait_until_in_sync()
+        assert len(copy) == 3
