@@ -398,7 +398,7 @@ class _Sender:
             return
         self._use(topic)
         if partitioner := self._live_topics.partitioners.get(topic):
-            count = self._producer._core.partitions(topic)
+            count = self._producer.partitions_for(topic)
             places = partitions_for(keys, count, partitioner=partitioner)
             for value, key, place in zip(values, keys, places, strict=True):
                 self._send(topic, value, key, headers, partition=place)
