@@ -31,7 +31,7 @@ LAKES = ["python/connect/sinks/lakes_test.py", "python/connect/sinks/lake_values
 TESTS = {
     "avro": [
         "python/registry/schemas",
-        "python/tables/rows/avro_plan_test.py",
+        "python/rows/avro_plan_test.py",
         "python/tables/formats_test.py",
         "python/connect/converters_test.py",
     ],
@@ -43,7 +43,7 @@ TESTS = {
     "files": [*LAKES, "python/connect/sinks/files_test.py", "python/admin/backups/bucket_test.py"],
     "frames": [
         *TABLES,
-        "python/tables/rows",
+        "python/rows",
         "python/client/arrow_columns_test.py",
         "python/client/arrow_streams_test.py",
         "python/client/record_tables_test.py",

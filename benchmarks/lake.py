@@ -26,7 +26,7 @@ import pabal
 from benchmarks.report import Report
 from benchmarks.servers import Pabal, measured
 from pabal.connect import DeltaSink, IcebergSink, ParquetSink, Worker
-from pabal.tables._rows import changes
+from pabal._rows import changes
 
 PARTITIONS = 4
 TYPES = {

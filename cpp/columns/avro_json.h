@@ -1,5 +1,5 @@
 // Turns the Avro values of one schema into JSON, spelled as in change records. The schema is a list
-// of nodes that refer to each other by index; python/pabal/tables/_rows/avro_plan.py makes it.
+// of nodes that refer to each other by index; python/pabal/_rows/avro_plan.py makes it.
 #pragma once
 
 #include <cstddef>

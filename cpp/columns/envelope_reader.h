@@ -1,5 +1,5 @@
 // Takes the row out of a payload of Kafka Connect or Debezium, and spells its values as in change
-// records. It is a shortcut for usual records: python/pabal/tables/_rows/unwrapping.py defines the
+// records. It is a shortcut for usual records: python/pabal/_rows/unwrapping.py defines the
 // result, and handles whatever this reader declines.
 #pragma once
 
@@ -20,7 +20,7 @@ std::string_view schema_prefix(std::string_view text);
 
 // A column whose values, or whose items, have a logical type.
 struct LogicalColumn {
-    // In the order of `_SHORTCUTS` in python/pabal/tables/_rows/connect_json.py.
+    // In the order of `_SHORTCUTS` in python/pabal/_rows/connect_json.py.
     enum Encoding : std::uint8_t { decimal, variable_decimal, date, time, timestamp, iso };
 
     std::string name;

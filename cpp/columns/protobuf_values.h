@@ -1,6 +1,6 @@
 // Reads the wire format of Protobuf into a tree of values, and spells such a tree as JSON. The
 // schema is a list of messages that refer to each other by index;
-// python/pabal/tables/_rows/protobuf_types.py makes it.
+// python/pabal/_rows/protobuf_types.py makes it.
 #pragma once
 
 #include <cstddef>

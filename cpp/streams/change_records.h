@@ -13,7 +13,7 @@
 
 namespace pabal::streams {
 
-// The headers that describe a row and its key; python/pabal/tables/_rows/layout.py reads them.
+// The headers that describe a row and its key; python/pabal/_rows/layout.py reads them.
 inline constexpr auto layout_headers =
     std::to_array<std::string_view>({"columns", "pabal.types", "pabal.frame", "pabal.pandas",
                                      "pabal.key", "key_columns", "row_key"});

@@ -6,7 +6,7 @@ from typing import Any, Generic, Literal, NamedTuple, TypeVar, final
 
 from pabal.streams._building.steps import Step
 from pabal.streams._offline.in_memory import NewRecord
-from pabal.tables._rows.column_types import Format, Schema, Type
+from pabal._rows.column_types import Format, Schema, Type
 
 def type_text(type: Type) -> str: ...
 def type_name(type: Type) -> str: ...

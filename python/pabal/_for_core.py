@@ -24,14 +24,14 @@ HOMES = {
     "record_text": "pabal._protocol.records:_text",
     "reduced_record": "pabal._protocol.records:_reduced",
     # Columns and the methods of frames.
-    "Field": "pabal.tables._rows.column_types:Field",
-    "InfiniteDate": "pabal.tables._rows.infinities:InfiniteDate",
-    "InfiniteDatetime": "pabal.tables._rows.infinities:InfiniteDatetime",
-    "Type": "pabal.tables._rows.column_types:Type",
-    "frame_column": "pabal.tables._rows.frames:column",
-    "frame_dicts": "pabal.tables._rows.frames:dicts",
-    "frame_html": "pabal.tables._rows.frames:html",
-    "frame_summary": "pabal.tables._rows.frames:summary",
+    "Field": "pabal._rows.column_types:Field",
+    "InfiniteDate": "pabal._rows.infinities:InfiniteDate",
+    "InfiniteDatetime": "pabal._rows.infinities:InfiniteDatetime",
+    "Type": "pabal._rows.column_types:Type",
+    "frame_column": "pabal._rows.frames:column",
+    "frame_dicts": "pabal._rows.frames:dicts",
+    "frame_html": "pabal._rows.frames:html",
+    "frame_summary": "pabal._rows.frames:summary",
 }
 
 

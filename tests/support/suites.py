@@ -27,8 +27,8 @@ SHORT = (
     "python/partitioning/",
     "python/protocol/",
     "python/registry/schemas/",
+    "python/rows/",
     "python/tables/",
-    "python/tables/rows/",
     "python/testing/",
     "system/broker/",
     # A sample of each other feature.

@@ -1,4 +1,4 @@
-// Converts the types of columns from and to the dataclasses of pabal.tables._rows.column_types. All
+// Converts the types of columns from and to the dataclasses of pabal._rows.column_types. All
 // functions need the interpreter lock, and throw Python's exceptions.
 #pragma once
 

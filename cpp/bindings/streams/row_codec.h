@@ -1,5 +1,5 @@
 // `_core.RowCodec`, which converts the rows of a frame to the user's objects and back, as a
-// `ValueType` of pabal.tables._rows.value_types describes them. A value that cannot be converted is
+// `ValueType` of pabal._rows.value_types describes them. A value that cannot be converted is
 // a failure of its row only.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Converts the values of columns that are neither lists nor structures to Python objects and back.
-// JSON and a UUID are their texts; for infinite times, see pabal.tables._rows.infinities.
+// JSON and a UUID are their texts; for infinite times, see pabal._rows.infinities.
 // Everything here needs the interpreter lock, and throws Python's exceptions.
 #pragma once
 

@@ -27,7 +27,7 @@ from pabal._protocol.positions import bounds, times_between
 from pabal._protocol.records import Record
 from pabal.admin._reset import Shift, parse_place
 from pabal.errors import PabalError
-from pabal.tables._rows.registry_formats import Decoder
+from pabal._rows.registry_formats import Decoder
 from pabal.tables._search.filtering import Sieve
 
 __all__ = ["add_options"]

@@ -34,8 +34,8 @@ from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Serializer, serialized
 from pabal.errors import KafkaError, PabalError, UnknownTopicOrPartitionError
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.registry_formats import PARTS
+from pabal._rows.json_values import from_json
+from pabal._rows.registry_formats import PARTS
 
 if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
     from pabal.tables._files.csv_rows import CsvFormat
@@ -412,8 +412,8 @@ def _csv_batches(
     from pabal.tables._files.csv_blocks import read_csv
     from pabal.tables._files.file_rows import BadRowError
     from pabal.tables._files.text_files import csv_keys
-    from pabal.tables._rows import changes
-    from pabal.tables._rows.column_types import type_named
+    from pabal._rows import changes
+    from pabal._rows.column_types import type_named
 
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
     padded = shown.padded_fields if shown else ()

@@ -12,7 +12,7 @@ from pabal._base.arguments import whole
 from pabal._cli.parser import did_you_mean
 from pabal._protocol.records import json_of_bytes, json_of_record
 from pabal.tables._files.file_rows import strict_json
-from pabal.tables._rows.json_values import to_json
+from pabal._rows.json_values import to_json
 
 __all__ = ["exact_dumps", "json_of_bytes", "json_of_record", "record_of"]
 

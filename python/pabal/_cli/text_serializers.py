@@ -16,7 +16,7 @@ from pabal.errors import PabalError
 from pabal.tables._search.number_keys import number_in
 
 if TYPE_CHECKING:
-    from pabal.tables._rows.registry_formats import Decoder
+    from pabal._rows.registry_formats import Decoder
 
 __all__ = [
     "add_registry_option",

@@ -12,7 +12,7 @@ from typing import Any
 from pabal._base.arguments import whole
 from pabal._client.serializing.frame_values import is_instance
 from pabal._partitioning.keys import key_items
-from pabal.tables._rows.frames import library_of
+from pabal._rows.frames import library_of
 
 __all__ = ["counts_in"]
 

@@ -14,12 +14,12 @@ from typing import Any, NamedTuple
 from pabal._base.guesses import did_you_mean, hint
 from pabal._base.libraries import library
 from pabal._client.settings import PartitionerName
+from pabal._rows.arrow_types import column_type, pa, pc
+from pabal._rows.frames import library_of
 from pabal.tables._core_columns import write_json
 from pabal.tables._options import FileOptions
 from pabal.tables._reading.frame_reading import FrameReader
 from pabal.tables._reading.held_rows import HeldChunks
-from pabal.tables._rows.arrow_types import column_type, pa, pc
-from pabal.tables._rows.frames import library_of
 from pabal.tables._writing.chunks import Recipe
 from pabal.tables._writing.frame_writing import batches_of, chunks_of_frame
 from pabal.tables._writing.pandas_frames import from_pandas

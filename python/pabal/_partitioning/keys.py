@@ -11,7 +11,7 @@ from pabal._client.serializing.frame_values import column_items, is_instance
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
-from pabal.tables._rows.frames import library_of
+from pabal._rows.frames import library_of
 
 __all__ = ["encoded_keys", "key_items", "partition_for", "partitions_for"]
 

@@ -12,8 +12,8 @@ from pabal._partitioning.dataset import Dataset, dataset_of, decoded, distinct_r
 from pabal._partitioning.key_counts import Origin, Sends, Tally, merged
 from pabal._partitioning.topic_counts import BYTES, key_values
 from pabal._partitioning.topic_sample import sample_of
+from pabal._rows.arrow_types import pa, pc
 from pabal.tables._reading.scan import Scan
-from pabal.tables._rows.arrow_types import pa, pc
 from pabal.tables._writing.chunks import Recipe
 from pabal.tables._writing.frame_keys import key_column
 

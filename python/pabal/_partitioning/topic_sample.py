@@ -10,10 +10,10 @@ from pabal._client.producing.placement import explain
 from pabal._client.serializing.serializers import SerializationError
 from pabal._partitioning.dataset import Dataset, Live, np
 from pabal._partitioning.sampling import newest_share, offset_count
+from pabal._rows.arrow_types import pa, pc
 from pabal.tables._reading.frame_reading import FrameReader
 from pabal.tables._reading.scan import Scan
 from pabal.tables._row import METADATA, name_beside
-from pabal.tables._rows.arrow_types import pa, pc
 
 _MOST_RECORDS = 500_000
 _MOST_BYTES = 64 << 20

@@ -16,11 +16,11 @@ from functools import partial
 from typing import Any
 
 from pabal._base.plurals import counted
-from pabal.tables._rows.checks import checking
-from pabal.tables._rows.class_fields import ClassField, ClassFields, class_fields, restored
-from pabal.tables._rows.column_types import Kind, Type
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.rules import (
+from pabal._rows.checks import checking
+from pabal._rows.class_fields import ClassField, ClassFields, class_fields, restored
+from pabal._rows.column_types import Kind, Type
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.rules import (
     Rule,
     Validator,
     class_rules,
@@ -28,8 +28,8 @@ from pabal.tables._rows.rules import (
     metadata_rules,
     pydantic_fields,
 )
-from pabal.tables._rows.type_hints import resolve, shown, without_none
-from pabal.tables._rows.value_types import JSON, UUID, FieldError, Member, ValueType, structure
+from pabal._rows.type_hints import resolve, shown, without_none
+from pabal._rows.value_types import JSON, UUID, FieldError, Member, ValueType, structure
 
 __all__ = ["factory_for", "is_fixed_tuple", "unwrapped", "value_type"]
 

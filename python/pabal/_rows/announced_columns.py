@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from pabal import errors
+from pabal._rows.json_values import from_json, to_json
 from pabal.admin._internal_topics import creation
 from pabal.admin._internal_topics.clients import Clients
 from pabal.admin._internal_topics.table import Table, Values, latest_values
-from pabal.tables._rows.json_values import from_json, to_json
 
 __all__ = ["TOPIC", "Announcement", "Collation", "read", "withdraw", "write"]
 

@@ -14,8 +14,8 @@ import re
 from dataclasses import replace
 from typing import Any
 
-from pabal.tables._rows.column_types import NULL, Type, list_of, structure_of, type_named
-from pabal.tables._rows.inference import timestamp_type, type_of
+from pabal._rows.column_types import NULL, Type, list_of, structure_of, type_named
+from pabal._rows.inference import timestamp_type, type_of
 
 
 def _stored_as(storage: str, name: str) -> Type:

@@ -9,8 +9,8 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.libraries import library
-from pabal.tables._rows.arrow_names import spelling_of, type_spelled
-from pabal.tables._rows.column_types import (
+from pabal._rows.arrow_names import spelling_of, type_spelled
+from pabal._rows.column_types import (
     ANY,
     BYTES,
     TEXT,
@@ -20,8 +20,8 @@ from pabal.tables._rows.column_types import (
     list_of,
     structure_of,
 )
-from pabal.tables._rows.frames import library_of
-from pabal.tables._rows.inference import OF_CLASS, PLAIN, USUAL_DIGITS
+from pabal._rows.frames import library_of
+from pabal._rows.inference import OF_CLASS, PLAIN, USUAL_DIGITS
 
 pa = library("pyarrow", "pyarrow")
 pc = library("pyarrow.compute", "pyarrow")

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from pabal.tables._rows.connect_json import DECIMAL
+from pabal._rows.connect_json import DECIMAL
 
 Schema = dict[str, Any]
 

@@ -8,9 +8,9 @@ from functools import cached_property
 from typing import Any
 from uuid import UUID
 
+from pabal._rows.avro_plan import AvroPlan, Default, Defaults
+from pabal._rows.avro_reading import AvroReader
 from pabal.registry._client import RegistryClient, RegistryError
-from pabal.tables._rows.avro_plan import AvroPlan, Default, Defaults
-from pabal.tables._rows.avro_reading import AvroReader
 
 
 class AvroDefaults:

@@ -12,8 +12,8 @@ from typing import Any
 from uuid import UUID
 
 from pabal import _core
-from pabal.tables._rows.avro import own_name
-from pabal.tables._rows.column_types import (
+from pabal._rows.avro import own_name
+from pabal._rows.column_types import (
     NULL,
     TEXT,
     VARIANT,
@@ -23,9 +23,9 @@ from pabal.tables._rows.column_types import (
     structure_of,
     type_named,
 )
-from pabal.tables._rows.inference import widened
-from pabal.tables._rows.integer_encodings import DAY, decimal_text, iso_time
-from pabal.tables._rows.json_values import from_json, to_json
+from pabal._rows.inference import widened
+from pabal._rows.integer_encodings import DAY, decimal_text, iso_time
+from pabal._rows.json_values import from_json, to_json
 
 
 @dataclass(frozen=True)

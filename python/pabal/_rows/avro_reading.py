@@ -10,20 +10,20 @@ from typing import Any
 from uuid import UUID
 
 from pabal import _core
+from pabal._rows import changes
+from pabal._rows.avro import from_avro, own_name
+from pabal._rows.avro_plan import AvroPlan
+from pabal._rows.changes import Headers
+from pabal._rows.column_types import Type
+from pabal._rows.decoding import restore_variants
+from pabal._rows.json_values import from_json, to_text
+from pabal._rows.layout import layout_of
 from pabal.registry import _client as registry_client
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.registry._schemas.avro_bytes import as_plain_avro
 from pabal.registry._schemas.schema_ids import Field as Side
 from pabal.registry._schemas.schema_ids import registry_of
 from pabal.registry._schemas.serializers import AvroExtension
-from pabal.tables._rows import changes
-from pabal.tables._rows.avro import from_avro, own_name
-from pabal.tables._rows.avro_plan import AvroPlan
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.column_types import Type
-from pabal.tables._rows.decoding import restore_variants
-from pabal.tables._rows.json_values import from_json, to_text
-from pabal.tables._rows.layout import layout_of
 
 __all__ = ["AvroReader", "Reading"]
 

@@ -11,13 +11,13 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from pabal.tables._rows.column_types import type_named
-from pabal.tables._rows.json_values import to_json, to_text
-from pabal.tables._rows.layout import COLUMNS as COLUMNS
-from pabal.tables._rows.layout import KEY_COLUMNS as KEY_COLUMNS
-from pabal.tables._rows.layout import ROW_KEY as ROW_KEY
-from pabal.tables._rows.layout import TYPES, Layout
-from pabal.tables._rows.layout import names_in as names_in
+from pabal._rows.column_types import type_named
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.layout import COLUMNS as COLUMNS
+from pabal._rows.layout import KEY_COLUMNS as KEY_COLUMNS
+from pabal._rows.layout import ROW_KEY as ROW_KEY
+from pabal._rows.layout import TYPES, Layout
+from pabal._rows.layout import names_in as names_in
 
 # The names of the headers, besides those of `layout`.
 OPERATION: Final = "op"

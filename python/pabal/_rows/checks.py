@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any
 
 from pabal import _core
-from pabal.tables._rows.column_types import Format
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.value_types import JSON, Member, ValueType, codec, raise_first
+from pabal._rows.column_types import Format
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.value_types import JSON, Member, ValueType, codec, raise_first
 
 __all__ = ["checking", "record_reader", "unchecked"]
 

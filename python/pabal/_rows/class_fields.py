@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from pabal._base.deferred_annotations import annotations_of, signature_of
-from pabal.tables._rows.rules import is_pydantic, pydantic_fields
+from pabal._rows.rules import is_pydantic, pydantic_fields
 
 __all__ = ["ClassField", "ClassFields", "class_fields", "restored"]
 

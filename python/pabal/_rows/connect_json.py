@@ -10,9 +10,9 @@ import base64
 from collections.abc import Mapping
 from typing import Any
 
-from pabal.tables._rows.column_types import Field, Type, list_of, type_named
-from pabal.tables._rows.integer_encodings import DAY, decimal_text, iso_time
-from pabal.tables._rows.type_names import is_type
+from pabal._rows.column_types import Field, Type, list_of, type_named
+from pabal._rows.integer_encodings import DAY, decimal_text, iso_time
+from pabal._rows.type_names import is_type
 
 Schema = Mapping[str, Any]
 

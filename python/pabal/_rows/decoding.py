@@ -12,10 +12,10 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from pabal.tables._rows import changes
-from pabal.tables._rows.changes import OPERATIONS, Change, Row
-from pabal.tables._rows.connect_json import UNAVAILABLE as UNAVAILABLE
-from pabal.tables._rows.connect_json import (
+from pabal._rows import changes
+from pabal._rows.changes import OPERATIONS, Change, Row
+from pabal._rows.connect_json import UNAVAILABLE as UNAVAILABLE
+from pabal._rows.connect_json import (
     DEBEZIUM_FIELDS,
     UNAVAILABLE_NUMBERS,
     Schema,
@@ -25,8 +25,8 @@ from pabal.tables._rows.connect_json import (
     plain_value,
     type_of,
 )
-from pabal.tables._rows.json_values import from_json, spelled, to_text
-from pabal.tables._rows.layout import Layout, layout_of
+from pabal._rows.json_values import from_json, spelled, to_text
+from pabal._rows.layout import Layout, layout_of
 
 UNAVAILABLE_BYTES = base64.b64encode(UNAVAILABLE.encode()).decode()
 _UNAVAILABLE_UUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"

@@ -13,9 +13,9 @@ from typing import Any
 from pabal._client.producing.placement import explain
 from pabal._client.settings import PartitionerName
 from pabal._protocol.records import Record
+from pabal._rows.topic_spelling import Spelling, spelling_in
 from pabal.admin._internal_topics.clients import Clients
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
-from pabal.tables._rows.topic_spelling import Spelling, spelling_in
 
 _SAMPLE_COUNT = 200
 _SMALL_FETCHES = {"max_partition_fetch_bytes": 1 << 16, "fetch_max_wait_ms": 10}

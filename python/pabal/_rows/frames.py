@@ -8,8 +8,8 @@ from pabal import _core
 from pabal._base.display import html_table
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
-from pabal.tables._rows.column_types import Type
-from pabal.tables._rows.value_types import of_column, raise_first, structure
+from pabal._rows.column_types import Type
+from pabal._rows.value_types import of_column, raise_first, structure
 
 __all__ = ["arrow_table", "column", "dicts", "html", "library_of", "summary"]
 

@@ -10,7 +10,7 @@ from decimal import Decimal
 from functools import reduce
 from typing import Any
 
-from pabal.tables._rows.column_types import (
+from pabal._rows.column_types import (
     BOOLEAN,
     BYTES,
     INTEGER,

@@ -6,7 +6,7 @@ import re
 from datetime import date
 from decimal import Decimal
 
-from pabal.tables._rows.json_values import MAX_SCALE
+from pabal._rows.json_values import MAX_SCALE
 
 __all__ = ["DAY", "day_count", "decimal_bytes", "decimal_text", "iso_time", "microsecond_count"]
 

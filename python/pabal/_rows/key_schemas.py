@@ -10,8 +10,8 @@ from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from pabal.tables._rows.connect_json import field_types, has_schema, type_of
-from pabal.tables._rows.json_values import from_json
+from pabal._rows.connect_json import field_types, has_schema, type_of
+from pabal._rows.json_values import from_json
 
 
 @dataclass(frozen=True)

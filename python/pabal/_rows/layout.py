@@ -11,9 +11,9 @@ from functools import cached_property, lru_cache
 from typing import Any, Final
 
 from pabal import _core
-from pabal.tables._rows.arrow_names import spelling_of, type_spelled
-from pabal.tables._rows.column_types import NULL, TEXT, Columns, Type, structure_of
-from pabal.tables._rows.json_values import from_json, to_json
+from pabal._rows.arrow_names import spelling_of, type_spelled
+from pabal._rows.column_types import NULL, TEXT, Columns, Type, structure_of
+from pabal._rows.json_values import from_json, to_json
 
 # The names of the headers. cpp/streams/change_records.cc writes them for the results of programs.
 COLUMNS: Final = "columns"  # A JSON object of all columns, each with its `Type.name`.
@@ -25,6 +25,8 @@ KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key o
 ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
 DESCRIBING: Final = frozenset(_core.LAYOUT_HEADERS)  # All of these.
 IS_TEXT: Final = (TYPES, b'"string"')  # Of a plain text that would be taken for a number.
+
+MAX_COLUMNS: Final = 1000  # Of a file, or of rows whose columns are found by reading them.
 
 Header = tuple[str, bytes | None]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from pabal._base.libraries import library
-from pabal.tables._rows.arrow_types import pa, pc
+from pabal._rows.arrow_types import pa, pc
 
 __all__ = ["NULLABLE_DTYPES", "numpy_frame", "python_values", "series_of"]
 

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import Any
 
-from pabal.tables._rows.annotated_types import unwrapped
-from pabal.tables._rows.class_fields import class_fields
-from pabal.tables._rows.type_hints import resolve
+from pabal._rows.annotated_types import unwrapped
+from pabal._rows.class_fields import class_fields
+from pabal._rows.type_hints import resolve
 
 __all__ = ["Place"]
 

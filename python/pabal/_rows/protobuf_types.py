@@ -9,8 +9,8 @@ from itertools import count
 from typing import Any, NamedTuple
 
 from pabal._core import ProtobufReader
-from pabal.tables._rows.arrow_names import type_spelled
-from pabal.tables._rows.column_types import BYTES, VARIANT, Type, list_of, structure_of
+from pabal._rows.arrow_names import type_spelled
+from pabal._rows.column_types import BYTES, VARIANT, Type, list_of, structure_of
 
 _TIMESTAMP = "google.protobuf.Timestamp"
 # In the order of `FieldDescriptor.cpp_type`, which starts at 1. An enum is the name of its value.

@@ -8,8 +8,8 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.protobuf_types import message_fields, message_reader
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.protobuf_types import message_fields, message_reader
 
 if TYPE_CHECKING:  # It is slow to import, and `framed` does not need it.
     from pabal._core import ProtobufReader

@@ -8,14 +8,14 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.guesses import nearest
-from pabal.tables._rows.annotated_types import value_type
-from pabal.tables._rows.checks import checking, record_reader, unchecked
-from pabal.tables._rows.column_types import Field, Format, Schema, Type
-from pabal.tables._rows.frames import arrow_table
-from pabal.tables._rows.rules import Rule
-from pabal.tables._rows.union_rows import Kinds
-from pabal.tables._rows.unions import kinds_of
-from pabal.tables._rows.value_types import ValueType, codec, of_column, raise_first, structure
+from pabal._rows.annotated_types import value_type
+from pabal._rows.checks import checking, record_reader, unchecked
+from pabal._rows.column_types import Field, Format, Schema, Type
+from pabal._rows.frames import arrow_table
+from pabal._rows.rules import Rule
+from pabal._rows.union_rows import Kinds
+from pabal._rows.unions import kinds_of
+from pabal._rows.value_types import ValueType, codec, of_column, raise_first, structure
 
 __all__ = ["RowType", "column_type", "entering", "row_type", "typed", "untyped"]
 

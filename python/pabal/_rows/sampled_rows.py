@@ -6,12 +6,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple
 
-from pabal.tables._files.csv_layout import MAX_COLUMNS
-from pabal.tables._rows.changes import OPERATION, Message
-from pabal.tables._rows.column_types import BYTES, NULL, TEXT, VARIANT, Columns, Type, structure_of
-from pabal.tables._rows.inference import PLAIN, USUAL_DIGITS, type_of, widened, widened_columns
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.layout import IS_TEXT, Layout, layout_of
+from pabal._rows.changes import OPERATION, Message
+from pabal._rows.column_types import BYTES, NULL, TEXT, VARIANT, Columns, Type, structure_of
+from pabal._rows.inference import PLAIN, USUAL_DIGITS, type_of, widened, widened_columns
+from pabal._rows.json_values import from_json
+from pabal._rows.layout import IS_TEXT, MAX_COLUMNS, Layout, layout_of
 
 # A structure with more fields has data as their names, such as ids. It is kept as JSON.
 _MOST_FIELDS = 100

@@ -14,12 +14,12 @@ import reprlib
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from pabal.tables._rows.avro import Schema, UnfitSchema, base_type, named_field, own_name
-from pabal.tables._rows.column_types import Type, type_named
-from pabal.tables._rows.connect_json import DECIMAL
-from pabal.tables._rows.integer_encodings import DAY, day_count, decimal_bytes, microsecond_count
-from pabal.tables._rows.json_values import ExactNumber, to_json, to_text
-from pabal.tables._rows.type_names import INT64, is_real
+from pabal._rows.avro import Schema, UnfitSchema, base_type, named_field, own_name
+from pabal._rows.column_types import Type, type_named
+from pabal._rows.connect_json import DECIMAL
+from pabal._rows.integer_encodings import DAY, day_count, decimal_bytes, microsecond_count
+from pabal._rows.json_values import ExactNumber, to_json, to_text
+from pabal._rows.type_names import INT64, is_real
 
 __all__ = ["GrowingSchema"]
 

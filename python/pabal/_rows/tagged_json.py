@@ -23,11 +23,11 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from pabal._base.loaded import loaded
-from pabal.tables._rows.annotated_types import value_type
-from pabal.tables._rows.class_fields import ClassField, class_fields
-from pabal.tables._rows.json_values import ExactNumber
-from pabal.tables._rows.places import Place
-from pabal.tables._rows.value_types import FieldError
+from pabal._rows.annotated_types import value_type
+from pabal._rows.class_fields import ClassField, class_fields
+from pabal._rows.json_values import ExactNumber
+from pabal._rows.places import Place
+from pabal._rows.value_types import FieldError
 
 __all__ = ["Written", "tagged", "untagged"]
 

@@ -15,8 +15,8 @@ from typing import Any, Literal
 from pabal._client.serializing.json_writing import to_json
 from pabal._client.serializing.key_bytes import key_bytes, key_data, whole_number
 from pabal._protocol.records import Record
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.layout import layout_of
+from pabal._rows.json_values import from_json
+from pabal._rows.layout import layout_of
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _STRINGS = re.compile(r'"(?:[^"\\]|\\.)*"')

@@ -12,18 +12,18 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal._protocol.descriptions import TopicPartition
 from pabal._protocol.records import Record
+from pabal._rows import announced_columns
+from pabal._rows.column_types import Columns, Type, type_named
+from pabal._rows.connect_json import column_of, has_schema, row_schema
+from pabal._rows.decoding import is_debezium, is_from_source, table_of
+from pabal._rows.json_values import from_json
+from pabal._rows.layout import layout_of
+from pabal._rows.translation import Translator
 from pabal.admin._internal_topics.clients import Clients
-from pabal.tables._rows import announced_columns
-from pabal.tables._rows.column_types import Columns, Type, type_named
-from pabal.tables._rows.connect_json import column_of, has_schema, row_schema
-from pabal.tables._rows.decoding import is_debezium, is_from_source, table_of
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.layout import layout_of
-from pabal.tables._rows.translation import Translator
 
 if TYPE_CHECKING:
+    from pabal._rows.avro_reading import Reading
     from pabal.registry._client import RegistryClient
-    from pabal.tables._rows.avro_reading import Reading
 
 __all__ = ["TopicTypes", "describe", "outer_records"]
 

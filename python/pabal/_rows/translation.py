@@ -8,18 +8,18 @@ from functools import cached_property
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
+from pabal._rows.changes import COLUMNS, Headers, Message, encode_columns, with_headers
+from pabal._rows.column_types import Schema, Type
+from pabal._rows.connect_json import ISO_PREFIX, with_iso_times
+from pabal._rows.decoding import decode, table_of
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.layout import layout_of
+from pabal._rows.protobuf_types import message_fields, message_type
+from pabal._rows.registry_formats import SCHEMA_IDS, Decoder, Part, framed, has_schema_id
 from pabal.registry._client import RegistryClient, RegistryError
-from pabal.tables._rows.changes import COLUMNS, Headers, Message, encode_columns, with_headers
-from pabal.tables._rows.column_types import Schema, Type
-from pabal.tables._rows.connect_json import ISO_PREFIX, with_iso_times
-from pabal.tables._rows.decoding import decode, table_of
-from pabal.tables._rows.json_values import to_json, to_text
-from pabal.tables._rows.layout import layout_of
-from pabal.tables._rows.protobuf_types import message_fields, message_type
-from pabal.tables._rows.registry_formats import SCHEMA_IDS, Decoder, Part, framed, has_schema_id
 
 if TYPE_CHECKING:
-    from pabal.tables._rows.avro_reading import AvroReader
+    from pabal._rows.avro_reading import AvroReader
 
 __all__ = ["Translator"]
 
@@ -92,7 +92,7 @@ class Translator:
     @cached_property
     def avro(self) -> AvroReader:
         """The reader of Avro, which needs fastavro."""
-        from pabal.tables._rows.avro_reading import AvroReader
+        from pabal._rows.avro_reading import AvroReader
 
         return AvroReader(registry=self.registry)
 

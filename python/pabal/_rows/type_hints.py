@@ -88,7 +88,7 @@ def _names(owner: Any) -> ChainMap[str, Any]:
         if frame.f_code.co_name in enclosing:
             near.append(frame.f_locals)
         elif not str(frame.f_globals.get("__name__")).startswith(
-            ("pabal.streams.", "pabal.tables.")
+            ("pabal._rows.", "pabal.streams.", "pabal.tables.")
         ):
             far += [frame.f_locals, frame.f_globals]
         frame = frame.f_back

@@ -9,11 +9,11 @@ from collections.abc import Iterable, Mapping
 from decimal import Decimal
 
 from pabal import _core
-from pabal.tables._rows import inference
-from pabal.tables._rows.column_types import ANY, TEXT, VARIANT, Type, type_named
-from pabal.tables._rows.inference import INT64 as INT64
-from pabal.tables._rows.inference import INTEGER_DIGITS as INTEGER_DIGITS
-from pabal.tables._rows.json_values import ExactNumber, to_text
+from pabal._rows import inference
+from pabal._rows.column_types import ANY, TEXT, VARIANT, Type, type_named
+from pabal._rows.inference import INT64 as INT64
+from pabal._rows.inference import INTEGER_DIGITS as INTEGER_DIGITS
+from pabal._rows.json_values import ExactNumber, to_text
 
 FLOATS = {"float32", "float64"}
 # The powers of two whose shortest form as a float32 is not the nearest number of that length.

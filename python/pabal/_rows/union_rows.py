@@ -9,10 +9,10 @@ from functools import cached_property
 from typing import Any
 
 from pabal import _core
-from pabal.tables._rows.checks import record_reader
-from pabal.tables._rows.column_types import Field, Schema
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.value_types import ValueType, codec
+from pabal._rows.checks import record_reader
+from pabal._rows.column_types import Field, Schema
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.value_types import ValueType, codec
 
 __all__ = ["Errors", "Kinds", "with_types"]
 
@@ -23,7 +23,7 @@ _Part = tuple[Sequence[int], _core.Frame]  # Some rows of a batch, and their val
 
 @dataclass(frozen=True, eq=False)
 class Kinds:
-    """The classes of a union; see `pabal.tables._rows.unions`. It stands in for a `_core.RowCodec`.
+    """The classes of a union; see `pabal._rows.unions`. It stands in for a `_core.RowCodec`.
 
     Only its own class ever reads or writes a row, so a row has the defaults and passes the checks
     that it would in a topic of that class alone.
@@ -31,7 +31,7 @@ class Kinds:
     Examples
     --------
     >>> from typing import Literal, TypedDict
-    >>> from pabal.tables._rows.unions import kinds_of
+    >>> from pabal._rows.unions import kinds_of
     >>> On = TypedDict("On", {"type": Literal["on"], "watts": int})
     >>> Off = TypedDict("Off", {"type": Literal["off"]})
     >>> frame, errors = kinds_of(On | Off).frame([{"type": "off"}])
@@ -203,7 +203,7 @@ def with_types(fields: Schema, rows: Sequence[int], frame: _core.Frame, errors: 
 
     Examples
     --------
-    >>> from pabal.tables._rows.column_types import Type
+    >>> from pabal._rows.column_types import Type
     >>> frame = _core.Frame.decode("json", (Field("id", Type("json")),), [b'{"id": 7}'])
     >>> with_types((Field("id", Type("integer")),), [0], frame, [])
     ([0], <pabal.Frame of 1 row {id: int}>)

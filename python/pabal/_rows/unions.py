@@ -8,12 +8,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from pabal.tables._rows.annotated_types import unwrapped, value_type
-from pabal.tables._rows.class_fields import class_fields
-from pabal.tables._rows.column_types import Field, Schema, Type
-from pabal.tables._rows.rules import metadata_rules
-from pabal.tables._rows.union_rows import Kinds
-from pabal.tables._rows.value_types import Member, ValueType
+from pabal._rows.annotated_types import unwrapped, value_type
+from pabal._rows.class_fields import class_fields
+from pabal._rows.column_types import Field, Schema, Type
+from pabal._rows.rules import metadata_rules
+from pabal._rows.union_rows import Kinds
+from pabal._rows.value_types import Member, ValueType
 
 __all__ = ["classes_of", "kinds_of"]
 

@@ -15,17 +15,16 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal._base.notices import log_once
 from pabal._protocol.records import Record
-from pabal.registry._client import RegistryClient, RegistryError, RegistryUnavailableError
-from pabal.tables._rows import changes
-from pabal.tables._rows.changes import Change, Headers, Message
-from pabal.tables._rows.connect_json import (
+from pabal._rows import changes
+from pabal._rows.changes import Change, Headers, Message
+from pabal._rows.connect_json import (
     Schema,
     field_types,
     has_schema,
     logical_columns,
     row_schema,
 )
-from pabal.tables._rows.decoding import (
+from pabal._rows.decoding import (
     CONNECTOR_HEADER,
     DELETED,
     PLACEHOLDERS,
@@ -35,10 +34,11 @@ from pabal.tables._rows.decoding import (
     is_from_connect,
     unwrapped,
 )
-from pabal.tables._rows.json_values import from_json, to_json, to_text
-from pabal.tables._rows.layout import COLUMNS, TYPES, layout_of
-from pabal.tables._rows.registry_formats import SCHEMA_IDS, Part, framed
-from pabal.tables._rows.translation import Translator
+from pabal._rows.json_values import from_json, to_json, to_text
+from pabal._rows.layout import COLUMNS, TYPES, layout_of
+from pabal._rows.registry_formats import SCHEMA_IDS, Part, framed
+from pabal._rows.translation import Translator
+from pabal.registry._client import RegistryClient, RegistryError, RegistryUnavailableError
 
 SCHEMA_START = b'{"schema":{'  # Of the values that the converter json_with_schema writes.
 _HEADERS = [COLUMNS, TYPES, changes.OPERATION, changes.UNCHANGED, SCHEMA_IDS["value"]]
@@ -223,7 +223,7 @@ class _Planner:
             return _Plan(_Action.KEEP)
         if read := translator.unless_avro(value, record.headers, "value"):
             return _Plan(_Action.DECLINE if is_debezium(read[0]) else _Action.KEEP)
-        from pabal.tables._rows.avro_plan import AvroPlan
+        from pabal._rows.avro_plan import AvroPlan
 
         schema_id, _, id_bytes = frame
         reading = translator.avro.reading_of(schema_id)

@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pabal import _core
-from pabal.tables._rows.column_types import Field, Kind, Type
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.rules import Rule, Validator
+from pabal._rows.column_types import Field, Kind, Type
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.rules import Rule, Validator
 
 __all__ = ["FieldError", "Member", "ValueType", "codec", "of_column", "raise_first", "structure"]
 
@@ -53,7 +53,7 @@ class ValueType:
     choices: tuple[str, ...] = ()  # The JSON of each allowed value; empty if all are.
     own_rules: frozenset[Rule] = frozenset()  # Without those of the members.
     # These make an object of values that have not been checked yet; see
-    # `pabal.tables._rows.checks`.
+    # `pabal._rows.checks`.
     validator: Validator | None = None
     construct: Callable[..., object] | None = None  # In the place of `build`.
     first_load: Callable[[Any], object] | None = None  # In the place of `load`.

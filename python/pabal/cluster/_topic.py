@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from pabal.tables._reading.frame_reading import FrameReader
     from pabal.tables._reading.scan import Scan
     from pabal.tables._reading.streaming import TopicStreams
-    from pabal.tables._rows import changes
+    from pabal._rows import changes
     from pabal.tables._search.report import Found
     from pabal.tables._writing.chunks import Key
     from pabal.tables._writing.key_format import KeyFormat, KeySampler

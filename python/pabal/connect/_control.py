@@ -44,7 +44,7 @@ from pabal.connect._status import (
 )
 from pabal.connect._storage import STANDALONE, Storage
 from pabal.connect._verify.report import Verification
-from pabal.tables._rows.json_values import to_json
+from pabal._rows.json_values import to_json
 
 _LONGEST_KEYS = 200_000  # Bytes. All requests of a connector share one record.
 _READ_SECONDS = 1.0  # How often a wait asks the brokers, to notice that they are gone.

@@ -17,12 +17,12 @@ from pabal.connect._config.error import TopicRefused
 from pabal.connect._transforms import ConnectRecord
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.registry._schemas.serializers import AvroSerializer
-from pabal.tables._rows import changes
-from pabal.tables._rows.avro import UnfitSchema, avro_value, reading_also, to_avro
-from pabal.tables._rows.avro_reading import AvroReader, latest_schema
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import layout_of
-from pabal.tables._rows.schema_making import GrowingSchema
+from pabal._rows import changes
+from pabal._rows.avro import UnfitSchema, avro_value, reading_also, to_avro
+from pabal._rows.avro_reading import AvroReader, latest_schema
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import layout_of
+from pabal._rows.schema_making import GrowingSchema
 
 _ENVELOPE = {"schema", "payload"}
 _INCOMPATIBLE, _INVALID = 409, 422  # Statuses of the registry.

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal.connect._api import ConfigError, Headers, Rejected
-from pabal.tables._rows.changes import with_headers, with_types
-from pabal.tables._rows.connect_json import has_schema
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import KEY, Layout, layout_of
-from pabal.tables._rows.type_names import type_for
+from pabal._rows.changes import with_headers, with_types
+from pabal._rows.connect_json import has_schema
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import KEY, Layout, layout_of
+from pabal._rows.type_names import type_for
 
 
 @dataclass(frozen=True, slots=True)

@@ -46,7 +46,7 @@ from pabal.streams._offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
 from pabal.tables._expressions.expr import Expr, column_or_literal
 from pabal.tables._expressions.windows import optional_microseconds
-from pabal.tables._rows.row_types import RowType, row_type
+from pabal._rows.row_types import RowType, row_type
 
 if TYPE_CHECKING:
     from types import UnionType

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from pabal import _core
-from pabal.tables._rows.arrow_types import arrow_type, json_batch, pa, pc
-from pabal.tables._rows.column_types import (
+from pabal._rows.arrow_types import arrow_type, json_batch, pa, pc
+from pabal._rows.column_types import (
     INTEGER,
     REAL,
     TEXT,

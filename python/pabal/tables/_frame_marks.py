@@ -10,11 +10,11 @@ import base64
 import zlib
 from collections.abc import Iterable, Iterator
 
-from pabal.tables._rows.arrow_names import spelling_of
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.column_types import Columns, structure_of
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.layout import FRAME
+from pabal._rows.arrow_names import spelling_of
+from pabal._rows.changes import Headers
+from pabal._rows.column_types import Columns, structure_of
+from pabal._rows.json_values import to_json
+from pabal._rows.layout import FRAME
 from pabal.tables._writing.chunks import Chunk
 
 _FEW_ROWS = 256

@@ -13,9 +13,9 @@ from pabal._protocol.data_files import internal_records
 from pabal._protocol.data_files.batches import StoredRecord
 from pabal._protocol.record_codec import Malformed
 from pabal._protocol.records import time_text
+from pabal._rows.json_values import to_json
 from pabal.tables._options import ColumnOptions, check_options
 from pabal.tables._row import METADATA, Row, has_row, name_beside
-from pabal.tables._rows.json_values import to_json
 
 if TYPE_CHECKING:
     import polars

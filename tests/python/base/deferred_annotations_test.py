@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from pabal._client.producing.partitioners import check_partitioner
+from pabal._rows.class_fields import class_fields
 from pabal.connect._config.fields import type_of
 from pabal.streams._functions.signatures import UNKNOWN, Signature
-from pabal.tables._rows.class_fields import class_fields
 
 PROGRAM = """
 import dataclasses, functools, multiprocessing, typing, xml

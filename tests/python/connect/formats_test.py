@@ -11,15 +11,15 @@ from typing import Any
 import pytest
 
 from pabal import Cluster
+from pabal._rows.decoding import decode
+from pabal._rows.json_values import from_json
+from pabal._rows.topic_types import describe
+from pabal._rows.translation import Translator
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect import ConnectRecord, Rejected
 from pabal.connect._converters import Encoder
 from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroDeserializer, AvroSerializer
-from pabal.tables._rows.decoding import decode
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.topic_types import describe
-from pabal.tables._rows.translation import Translator
 
 # For each type, an ordinary value and then awkward ones.
 VALUES: dict[str, list[Any]] = {

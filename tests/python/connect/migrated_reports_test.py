@@ -10,13 +10,13 @@ from uuid import uuid4
 import pytest
 
 import pabal
+from pabal._rows import announced_columns
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect import SqliteSource
 from pabal.connect._repair.row_ledger import Ledger
 from pabal.connect._repair.table_topics import Origin
 from pabal.connect._tasks.source_topics import LiveTopics
 from pabal.streams import StreamsError, col, lit, record
-from pabal.tables._rows import announced_columns
 from python.streams.live import BROKERS, PATIENCE
 
 COLUMNS = "id integer, shop text, cents integer"

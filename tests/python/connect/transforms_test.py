@@ -10,13 +10,13 @@ from urllib.parse import unquote, urlsplit
 import pytest
 
 from pabal import Cluster
+from pabal._rows.changes import Change
+from pabal._rows.decoding import decode
+from pabal._rows.topic_types import describe
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect import ConfigError, ConnectRecord, Rejected, Worker
 from pabal.connect._config.definition import configured
 from pabal.connect._config.kafka_transforms import from_table
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.decoding import decode
-from pabal.tables._rows.topic_types import describe
 from python.connect.databases import Postgres
 from python.connect.samples import Collect, Values, send, values_of
 

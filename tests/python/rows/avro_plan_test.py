@@ -13,8 +13,8 @@ import fastavro
 import pyarrow as pa
 import pytest
 
-from pabal.tables._rows.avro_plan import AvroPlan
-from pabal.tables._rows.json_values import to_json
+from pabal._rows.avro_plan import AvroPlan
+from pabal._rows.json_values import to_json
 from support.seed import SEED
 
 

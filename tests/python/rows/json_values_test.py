@@ -1,4 +1,4 @@
-"""The JSON reader and writer of `pabal.tables._rows`."""
+"""The JSON reader and writer of `pabal._rows`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from uuid import UUID
 
 import pytest
 
-from pabal.tables._rows.json_values import from_json, to_json
+from pabal._rows.json_values import from_json, to_json
 
 
 @pytest.mark.parametrize(

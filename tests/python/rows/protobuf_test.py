@@ -12,10 +12,10 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, ti
 from google.protobuf.descriptor import FieldDescriptor as Field
 from google.protobuf.message import DecodeError
 
+from pabal._rows.json_values import to_json
+from pabal._rows.protobuf_types import message_reader
 from pabal.schemas import ProtobufDeserializer, ProtobufSerializer
 from pabal.serializers import SerializationError
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.protobuf_types import message_reader
 from support.seed import SEED
 
 TIMESTAMP = ".google.protobuf.Timestamp"

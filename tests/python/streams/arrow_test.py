@@ -14,7 +14,7 @@ import polars
 import pyarrow as pa
 import pytest
 
-from pabal.tables._rows.row_types import row_type
+from pabal._rows.row_types import row_type
 
 NOON = datetime(2026, 1, 1, 12, tzinfo=timezone.utc)
 INTEGERS = [getattr(pa, f"{sign}int{bits}")() for sign in ("", "u") for bits in (8, 16, 32, 64)]

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
+from pabal._rows import announced_columns
+from pabal._rows.announced_columns import Announcement
 from pabal.streams import Streams, col
 from pabal.streams._building.collations import check_comparisons
 from pabal.streams._live.clients import Clients
-from pabal.tables._rows import announced_columns
-from pabal.tables._rows.announced_columns import Announcement
 from python.streams.live import BROKERS
 
 

@@ -14,8 +14,8 @@ import pydantic
 import pytest
 
 import pabal
+from pabal._rows.row_types import row_type
 from pabal.streams import col
-from pabal.tables._rows.row_types import row_type
 
 Cents = Annotated[int, pydantic.Field(lt=100), pydantic.AfterValidator(lambda n: n * 100)]
 

@@ -14,8 +14,8 @@ import pyarrow as pa
 import pytest
 
 from pabal import _core
-from pabal.tables._rows.column_types import Field, Type, type_named
-from pabal.tables._rows.row_types import row_type, typed, untyped
+from pabal._rows.column_types import Field, Type, type_named
+from pabal._rows.row_types import row_type, typed, untyped
 
 SEOUL = Type("timestamp", zone="Asia/Seoul")
 

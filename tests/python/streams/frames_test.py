@@ -10,10 +10,10 @@ import polars as pl
 import pytest
 from polars.testing import assert_frame_equal
 
+from pabal._rows.layout import DESCRIBING
 from pabal.schemas import JsonSchemaSerializer
 from pabal.streams import StreamsError, col
 from pabal.streams._building import catalog
-from pabal.tables._rows.layout import DESCRIBING
 
 NOON = datetime(2026, 1, 31, 12)
 SALES = pl.DataFrame(

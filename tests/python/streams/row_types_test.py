@@ -17,7 +17,7 @@ import numpy
 import pydantic
 import pytest
 
-from pabal.tables._rows.row_types import RowType, row_type, typed, untyped
+from pabal._rows.row_types import RowType, row_type, typed, untyped
 
 UTC = timezone.utc
 Name = NewType("Name", str)

@@ -20,8 +20,8 @@ import numpy as np
 import pydantic
 import pytest
 
+from pabal._rows.row_types import row_type
 from pabal.streams import FailedRecordError, Failure, Streams, TestDriver, col, tumbling
-from pabal.tables._rows.row_types import row_type
 from python.streams import random_states
 from python.streams.orders import Order, Run, orders
 from python.streams.random_states import NOON, Kind, Point, Rank, described

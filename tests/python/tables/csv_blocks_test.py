@@ -12,8 +12,8 @@ import pandas as pd
 import pytest
 
 from pabal._core import CsvBlock
+from pabal._rows.json_values import from_json
 from pabal.tables._files import csv_blocks, text_files
-from pabal.tables._rows.json_values import from_json
 from pabal.tables._writing.chunks import Recipe
 from support.seed import SEED
 

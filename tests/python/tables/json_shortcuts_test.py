@@ -20,9 +20,9 @@ import pytest
 
 from pabal import _core, serializers
 from pabal._client.serializing.json_writing import number_of, to_json
+from pabal._rows.layout import layout_of
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._row import METADATA
-from pabal.tables._rows.layout import layout_of
 from pabal.tables._writing import chunks
 from pabal.tables._writing.topic_schemas import TopicSchemas
 from support import random_rows

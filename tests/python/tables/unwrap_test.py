@@ -10,11 +10,11 @@ import pytest
 
 from pabal._base.notices import log_once
 from pabal._http.client import HttpClient
+from pabal._rows.unwrapping import Unwrapper
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
 from pabal.search import Search
 from pabal.serializers import RegistryUnavailableError, SerializationError
-from pabal.tables._rows.unwrapping import Unwrapper
 from support.seed import SEED
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")

@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 from pabal import Cluster, Topic
-from pabal.tables._rows.layout import layout_of
+from pabal._rows.layout import layout_of
 
 SALES = pd.DataFrame({"city": ["Oslo", "Oslo", "Lima"], "till": [1, 1, 2], "cups": [1, 2, 5]})
 

@@ -5,10 +5,10 @@ from contextlib import closing
 import pytest
 
 import pabal
+from pabal._rows import announced_columns
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.table_topics import Origin
-from pabal.tables._rows import announced_columns
 
 BEFORE = '{"columns":{"id":"int64","shop":"string"},"key":["id"],"format":"json"}'
 WITH_COLLATIONS = BEFORE[:-1] + ',"collations":{"shop":"loose"}}'

@@ -15,7 +15,7 @@ import pytest
 from support import notebooks
 from support.manual import ROOT, blocks, run_page, script_of
 
-LAST_RELEASE = "769fa8df"
+LAST_RELEASE = "e4f90dbe"
 DOCUMENTS = ("README.md", "docs/guides/*.md", "docs/reference/*.md", "notebooks/*.ipynb")
 BROKEN = set(re.findall(r"<!-- breaks (\S+) -->", (ROOT / "CHANGELOG.md").read_text("utf-8")))
 

@@ -3,8 +3,8 @@
 import json
 
 import pabal
+from pabal._rows.followed_keys import restored_spelling
 from pabal.streams import col
-from pabal.tables._rows.followed_keys import restored_spelling
 
 SAMPLE = (
     '{"form": "object", "names": ["shop", "id"], "kinds": ["text", "integer"], "is_spaced": true, '

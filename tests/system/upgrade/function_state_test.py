@@ -8,8 +8,8 @@ from decimal import Decimal
 
 import pytest
 
+from pabal._rows.row_types import row_type
 from pabal.streams._functions.keyed import fold_call, process_call
-from pabal.tables._rows.row_types import row_type
 
 
 @dataclass

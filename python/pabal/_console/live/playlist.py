@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._console.variables import variable_of
+from pabal._rows.changes import Headers
 from pabal.tables._options import FileOptions
-from pabal.tables._rows.changes import Headers
 from pabal.tables._writing import writing
 from pabal.tables._writing.chunks import Key, Recipe
 

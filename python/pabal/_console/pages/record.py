@@ -28,7 +28,7 @@ from pabal._console.readings.searches import records_at, unwrapped
 from pabal._console.source import Source
 from pabal._console.watch import Reading, subject
 from pabal._protocol.records import Record
-from pabal.tables._rows.unwrapping import Unwrapper
+from pabal._rows.unwrapping import Unwrapper
 from pabal.tables._search.decoding import Part, decoder_for
 
 __all__ = ["record_page", "timestamp_text"]

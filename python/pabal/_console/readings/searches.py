@@ -19,9 +19,9 @@ from pabal._console.readings.query import Query
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import Reading, progressive
 from pabal._protocol.records import Record
+from pabal._rows.unwrapping import Unwrapper
 from pabal.errors import PabalError
 from pabal.registry._client import RegistryError
-from pabal.tables._rows.unwrapping import Unwrapper
 from pabal.tables._search.decoding import RecordDecoder, decoder_for
 from pabal.tables._search.merging import size_of
 from pabal.tables._search.report import Report

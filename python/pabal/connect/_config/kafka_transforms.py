@@ -12,12 +12,12 @@ from pabal.connect._api import ConfigError, Rejected
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sources.debezium.options import UNWRAPS, AddedField, Unwrap, take_route
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows import changes
-from pabal.tables._rows.changes import Change, Row
-from pabal.tables._rows.decoding import decode
-from pabal.tables._rows.integer_encodings import iso_time
-from pabal.tables._rows.json_values import to_json, to_text
-from pabal.tables._rows.layout import KEY
+from pabal._rows import changes
+from pabal._rows.changes import Change, Row
+from pabal._rows.decoding import decode
+from pabal._rows.integer_encodings import iso_time
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.layout import KEY
 
 # Alters a change in place. The record is the one that the change came from.
 Step = Callable[[Change, ConnectRecord], None]

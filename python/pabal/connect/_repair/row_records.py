@@ -14,15 +14,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pabal._protocol.records import Record
+from pabal._rows import changes
+from pabal._rows.connect_json import has_schema
+from pabal._rows.decoding import DELETED, decode, is_debezium
+from pabal._rows.json_values import from_json, to_json
 from pabal.connect._api import Rejected
 from pabal.connect._repair.row_ledger import Owner, Row
 from pabal.connect._repair.table_topics import Origin
 from pabal.connect._tasks.pipeline import Pipeline
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows import changes
-from pabal.tables._rows.connect_json import has_schema
-from pabal.tables._rows.decoding import DELETED, decode, is_debezium
-from pabal.tables._rows.json_values import from_json, to_json
 
 _Headers = Mapping[str, bytes | None]
 _Marks = tuple[bytes | None, bytes | None, bytes | None]

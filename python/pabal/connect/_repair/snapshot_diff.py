@@ -17,6 +17,8 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal._client.consuming.consumer import read_batches
+from pabal._rows import changes
+from pabal._rows.json_values import from_json, to_json
 from pabal.connect._api import Offset, SourceBatch
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.row_ledger import Ledger, Row
@@ -25,8 +27,6 @@ from pabal.connect._repair.table_topics import Item, Origin, Replacement, Snapsh
 from pabal.connect._tasks.pipeline import Converted, Pipeline, records_of
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, encoded, header_list
-from pabal.tables._rows import changes
-from pabal.tables._rows.json_values import from_json, to_json
 
 _PAGE_ROWS = 1000
 _PAGE_BYTES = 4 << 20

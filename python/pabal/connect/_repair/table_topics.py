@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal._client.settings import PartitionerName
+from pabal._rows.topic_spelling import Spelling
 from pabal.connect._source_items import Offset, SourceBatch
-from pabal.tables._rows.topic_spelling import Spelling
 
 Item = Offset[Any] | SourceBatch[Any] | None  # None asks for a commit.
 

@@ -25,11 +25,11 @@ from pabal.connect._sinks.values import (
     gets_base64,
     sorts_as_text,
 )
-from pabal.tables._rows import changes, decoding
-from pabal.tables._rows.changes import Change, Row
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.layout import TYPES, Layout, layout_of
-from pabal.tables._rows.type_names import (
+from pabal._rows import changes, decoding
+from pabal._rows.changes import Change, Row
+from pabal._rows.json_values import to_json
+from pabal._rows.layout import TYPES, Layout, layout_of
+from pabal._rows.type_names import (
     declared_types,
     inferred_type,
     precision_and_scale,

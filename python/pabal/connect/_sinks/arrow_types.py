@@ -10,11 +10,11 @@ from functools import lru_cache
 from typing import Any
 
 from pabal.connect._sinks.values import NOT_FINITE, converted
-from pabal.tables._rows import arrow_types
-from pabal.tables._rows.arrow_types import pa as pa
-from pabal.tables._rows.column_types import TEXT, Field, Type, type_named
-from pabal.tables._rows.inference import USUAL_DIGITS
-from pabal.tables._rows.json_values import from_json, to_text
+from pabal._rows import arrow_types
+from pabal._rows.arrow_types import pa as pa
+from pabal._rows.column_types import TEXT, Field, Type, type_named
+from pabal._rows.inference import USUAL_DIGITS
+from pabal._rows.json_values import from_json, to_text
 
 MAX_PRECISION = USUAL_DIGITS
 # What stands for the values that databases have and lakes lack.

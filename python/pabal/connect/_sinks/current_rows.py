@@ -11,17 +11,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from pabal._rows.changes import POSITION, Headers
+from pabal._rows.decoding import DELETED, is_marked_delete
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.key_spellings import EqualKeys, spelling_of
+from pabal._rows.keys import row_identity
+from pabal._rows.layout import KEY_COLUMNS, ROW_KEY, layout_of
 from pabal.connect._api import ConfigError, RecordOrPlace
 from pabal.connect._sinks.arrow_rows import by_partition, in_groups, pc, with_schema
 from pabal.connect._sinks.arrow_types import pa
 from pabal.connect._sinks.targets import without_metadata_names
 from pabal.connect._tasks.key_order import altered_keys
-from pabal.tables._rows.changes import POSITION, Headers
-from pabal.tables._rows.decoding import DELETED, is_marked_delete
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.key_spellings import EqualKeys, spelling_of
-from pabal.tables._rows.keys import row_identity
-from pabal.tables._rows.layout import KEY_COLUMNS, ROW_KEY, layout_of
 
 # Yields the rows of a table in Arrow batches: with some columns, or with all.
 Scan = Callable[[Sequence[str] | None], Iterator[Any]]

@@ -21,7 +21,7 @@ from pabal.connect._sinks.values import (
     converter,
     to_decimal,
 )
-from pabal.tables._rows.type_names import precision_and_scale
+from pabal._rows.type_names import precision_and_scale
 
 Name = tuple[str, ...]  # The name of a table, after that of its schema if there is one.
 Rows = Sequence[Sequence[Any]]

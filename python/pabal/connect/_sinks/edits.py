@@ -9,9 +9,9 @@ from itertools import groupby
 
 from pabal.connect._sinks.database import Database, Rows, Table
 from pabal.connect._sinks.values import converted, reader
-from pabal.tables._rows.changes import Row
-from pabal.tables._rows.json_values import to_text
-from pabal.tables._rows.type_names import INTEGER_DIGITS
+from pabal._rows.changes import Row
+from pabal._rows.json_values import to_text
+from pabal._rows.type_names import INTEGER_DIGITS
 
 _OF_BYTES = ("bytes", "any")
 _MAX_INCOMPLETE = 10_000

@@ -16,7 +16,7 @@ from pabal.connect._sinks.values import (
     converter,
     fits,
 )
-from pabal.tables._rows.type_names import declared_types, inferred_type, is_real, widened
+from pabal._rows.type_names import declared_types, inferred_type, is_real, widened
 
 # Up to format 7, sinks inferred these types of SQL for the bytes and durations of `Topic.write`.
 _INFERRED = {

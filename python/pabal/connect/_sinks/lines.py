@@ -13,8 +13,8 @@ from pabal._host.durability import make_folder, sync_file, sync_folder
 from pabal._protocol.records import Record
 from pabal.connect._api import Sink
 from pabal.connect._config.kafka_config import KafkaConnectConfig
-from pabal.tables._rows.connect_json import has_schema
-from pabal.tables._rows.json_values import from_json, to_text
+from pabal._rows.connect_json import has_schema
+from pabal._rows.json_values import from_json, to_text
 
 
 @dataclass

@@ -7,9 +7,9 @@ from collections.abc import Collection, Container
 from decimal import Decimal
 
 from pabal._base.notices import log_once
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.column_types import Type
-from pabal.tables._rows.json_values import to_text
+from pabal._rows.changes import Change
+from pabal._rows.column_types import Type
+from pabal._rows.json_values import to_text
 
 _BELOW_MICROSECONDS = re.compile(r"\.\d{6}0*[1-9]")
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pabal._protocol.records import TopicPartition
+from pabal._rows.json_values import from_json, to_json
 from pabal.connect._sinks.database import Database, Rows
-from pabal.tables._rows.json_values import from_json, to_json
 
 _NAME = "_pabal_offsets"
 _KEY = {"connector": "text", "topic": "text", "topic_partition": "int32"}

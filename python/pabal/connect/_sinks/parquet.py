@@ -13,7 +13,7 @@ from pabal.connect._api import ConfigError, require
 from pabal.connect._sinks.files import FileSink
 from pabal.connect._sinks.targets import blocking
 from pabal.connect._sinks.values import check_choices, check_types
-from pabal.tables._rows.type_names import widened
+from pabal._rows.type_names import widened
 
 # Keys in the footer.
 _NEXT_OFFSET = b"pabal.next_offset"

@@ -28,7 +28,7 @@ from pabal.connect._sinks.database import (
 from pabal.connect._sinks.sql import SqlSink
 from pabal.connect._sinks.targets import COMMENT
 from pabal.connect._sinks.values import Convert, array_converter, checked
-from pabal.tables._rows.json_values import to_text
+from pabal._rows.json_values import to_text
 
 _MIN_ROWS_TO_COPY = 100  # Fewer rows are not worth a temporary table.
 # The SQLSTATEs that a row causes: two equal keys, a wrong value, a constraint, a view's check

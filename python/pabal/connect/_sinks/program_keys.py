@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 
 from pabal._protocol.records import TopicPartition
+from pabal._rows.column_types import type_named
+from pabal._rows.type_names import inferred_type
 from pabal.connect._sinks.database import Table
 from pabal.connect._sinks.key_changes import KeyAt, KeyHistory
 from pabal.connect._sinks.row_changes import Key, Message
-from pabal.tables._rows.column_types import type_named
-from pabal.tables._rows.type_names import inferred_type
 
 
 @dataclass

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from itertools import chain, groupby
 
 from pabal._protocol.records import Record, TopicPartition
+from pabal._rows.changes import Change
+from pabal._rows.decoding import DELETED, decode, is_from_source, is_marked_delete
 from pabal.connect._tasks.batches import Place
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.decoding import DELETED, decode, is_from_source, is_marked_delete
 
 Key = Mapping[str, str]  # The types of its columns; empty if the table has no key.
 

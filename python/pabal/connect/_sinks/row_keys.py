@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from decimal import Decimal
 
+from pabal._rows.changes import Change
+from pabal._rows.json_values import spelled, to_text
+from pabal._rows.keys import parsed_key
 from pabal.connect._sinks.database import Table
 from pabal.connect._sinks.row_changes import Message
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.json_values import spelled, to_text
-from pabal.tables._rows.keys import parsed_key
 
 _KEY = ("_key",)  # The column for the keys of a compacted topic that name no fields.
 _CHOOSE = "name the columns that identify a row in the setting key"

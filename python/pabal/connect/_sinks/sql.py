@@ -30,9 +30,9 @@ from pabal.connect._sinks.values import (
     gets_base64,
     sorts_as_text,
 )
-from pabal.tables._rows.changes import Change, Row
-from pabal.tables._rows.json_values import to_text
-from pabal.tables._rows.key_schemas import KeySchema
+from pabal._rows.changes import Change, Row
+from pabal._rows.json_values import to_text
+from pabal._rows.key_schemas import KeySchema
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]*")  # Spelled as a database gives it back.
 _OFFSET_COLUMNS = METADATA[:3]

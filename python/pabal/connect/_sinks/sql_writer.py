@@ -9,6 +9,7 @@ from functools import partial
 from itertools import groupby
 
 from pabal._protocol.records import TopicPartition
+from pabal._rows.json_values import from_json, to_json
 from pabal.connect._api import ConfigError, Context
 from pabal.connect._sinks.cascades import Cascades
 from pabal.connect._sinks.database import Cause, Database, Name, Table
@@ -22,7 +23,6 @@ from pabal.connect._sinks.row_keys import WrongKey
 from pabal.connect._sinks.targets import Fenced, blocking
 from pabal.connect._sinks.wait_limit import Patience
 from pabal.connect._tasks.blocked_topics import Blocked
-from pabal.tables._rows.json_values import from_json, to_json
 
 # The offsets of all that write a table, as `OffsetTable.of_table` has them, and the table.
 _Look = tuple[list[tuple[str, str, Stored]], Table | None]

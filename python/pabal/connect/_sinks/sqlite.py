@@ -19,7 +19,7 @@ from pabal.connect._sinks.embedded_databases import EmbeddedDatabase
 from pabal.connect._sinks.sql import SqlSink
 from pabal.connect._sinks.targets import COMMENT
 from pabal.connect._sinks.values import Convert, converter, fits
-from pabal.tables._rows.json_values import to_text
+from pabal._rows.json_values import to_text
 
 _EXACT_IN_REAL = 2**53
 _BUSY_TIMEOUT = 10.0  # Seconds to wait for another writer.

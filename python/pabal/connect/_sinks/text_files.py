@@ -21,9 +21,9 @@ from pabal.connect._api import ConfigError
 from pabal.connect._sinks.files import FileSink
 from pabal.connect._sinks.targets import METADATA, blocking, without_metadata_names
 from pabal.connect._sinks.values import check_column_count, check_column_name
-from pabal.tables._rows.changes import Change, Row
-from pabal.tables._rows.decoding import NotARow, decode, key_text
-from pabal.tables._rows.json_values import ExactNumber, to_json, to_text
+from pabal._rows.changes import Change, Row
+from pabal._rows.decoding import NotARow, decode, key_text
+from pabal._rows.json_values import ExactNumber, to_json, to_text
 
 Line = TypeVar("Line")
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pabal._rows.type_names import precision_and_scale
 from pabal.connect._api import ConfigError
 from pabal.connect._sinks.database import Database, Name, Table
 from pabal.connect._sinks.values import converter, fits
-from pabal.tables._rows.type_names import precision_and_scale
 
 
 class TextKeys:

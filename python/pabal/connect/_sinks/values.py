@@ -3,7 +3,7 @@
 A value fits a column if the column gives it back. Its spelling may change, as from ``"3"`` to ``3``
 or from one time zone to UTC, but no digit is rounded away and ``"00501"`` is not a number. A value
 that does not fit raises a `ValueError`, which sinks turn into a dead letter. Types have the names
-of `pabal.tables._rows.column_types.Type`.
+of `pabal._rows.column_types.Type`.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from typing import Any
 
 from pabal.connect._api import ConfigError
 from pabal.connect._config import fields
-from pabal.tables._rows.column_types import type_named
-from pabal.tables._rows.integer_encodings import DAY, day_count, iso_time, microsecond_count
-from pabal.tables._rows.json_values import ExactNumber, to_json, to_text
-from pabal.tables._rows.type_names import (
+from pabal._rows.column_types import type_named
+from pabal._rows.integer_encodings import DAY, day_count, iso_time, microsecond_count
+from pabal._rows.json_values import ExactNumber, to_json, to_text
+from pabal._rows.type_names import (
     FLOATS,
     INT64,
     INTEGER_DIGITS,

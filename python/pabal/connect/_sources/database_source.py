@@ -9,6 +9,7 @@ from contextlib import ExitStack
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Literal, Protocol
 
+from pabal._rows import changes
 from pabal.connect._api import ConfigError, Part, Source, SourceItem
 from pabal.connect._config.kafka_config import KafkaConnectConfig, suggestion
 from pabal.connect._sources.debezium.encoder import DebeziumEncoder
@@ -26,7 +27,6 @@ from pabal.connect._sources.rows import (
     topic_name,
 )
 from pabal.connect._sources.schema_checksums import Shape
-from pabal.tables._rows import changes
 
 _MOST_NAMES = 10  # In one message.
 

@@ -13,11 +13,11 @@ from itertools import accumulate
 from typing import Any
 
 from pabal import _core
+from pabal._rows.json_values import from_json, to_json, to_text
 from pabal.tables._files.csv_blocks import block_fields, check_rows, observe_block, split_block
 from pabal.tables._files.csv_rows import CsvRows
 from pabal.tables._files.file_rows import BadRow, FileRows, written
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place
-from pabal.tables._rows.json_values import from_json, to_json, to_text
 
 _BATCH_ROWS = 2000
 _BATCH_BYTES = 1 << 19

@@ -17,8 +17,8 @@ from typing import Protocol
 
 from pabal._core import JsonForm, JsonWriter, copy_to_json
 from pabal.connect._repair.table_topics import Origin
-from pabal.tables._rows import changes
-from pabal.tables._rows.announced_columns import Announcement, Collation
+from pabal._rows import changes
+from pabal._rows.announced_columns import Announcement, Collation
 
 TableId = int | str
 Row = list[str | None]
@@ -34,7 +34,7 @@ class Column:
     """A column of a table."""
 
     name: str
-    type: str  # The name of a `pabal.tables._rows.column_types.Type`.
+    type: str  # The name of a `pabal._rows.column_types.Type`.
     declared: str = ""  # The database's own name of the type.
     precision: int = 6  # Digits after the seconds of a time.
     nullable: bool = True

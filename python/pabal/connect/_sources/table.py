@@ -31,9 +31,9 @@ from pabal.connect._config.kafka_config import suggestion
 from pabal.connect._drivers import quoted
 from pabal.connect._sources.polling import PollingSource
 from pabal.connect._sources.rows import topic_name
-from pabal.tables._rows import changes
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.type_names import inferred_type, is_type
+from pabal._rows import changes
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.type_names import inferred_type, is_type
 
 PollOffset = dict[str, list[Any]]
 

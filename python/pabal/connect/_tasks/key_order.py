@@ -21,6 +21,15 @@ from typing import Any
 
 from pabal import _core
 from pabal._protocol.records import Record, TopicPartition
+from pabal._rows.changes import OPERATION, ROW_KEY, TABLE, Headers
+from pabal._rows.connect_json import has_schema
+from pabal._rows.decoding import is_from_connect, is_from_source, key_text
+from pabal._rows.json_values import from_json
+from pabal._rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
+from pabal._rows.key_spellings import NOT_JSON, spelling_of
+from pabal._rows.keys import parsed_key
+from pabal._rows.layout import KEY_COLUMNS
+from pabal._rows.registry_formats import framed
 from pabal.connect._api import Rejected
 from pabal.connect._tasks.backlog import Backlog
 from pabal.connect._tasks.batches import Batch, connect_record
@@ -28,15 +37,6 @@ from pabal.connect._tasks.blocked_topics import Blocked
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, Transform, transformed
 from pabal.registry._client import RegistryError
-from pabal.tables._rows.changes import OPERATION, ROW_KEY, TABLE, Headers
-from pabal.tables._rows.connect_json import has_schema
-from pabal.tables._rows.decoding import is_from_connect, is_from_source, key_text
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
-from pabal.tables._rows.key_spellings import NOT_JSON, spelling_of
-from pabal.tables._rows.keys import parsed_key
-from pabal.tables._rows.layout import KEY_COLUMNS
-from pabal.tables._rows.registry_formats import framed
 
 _Record = Record | ConnectRecord
 _Keys = Callable[[], Mapping[str, Sequence[bytes]]]

@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+from pabal._rows import changes
 from pabal.connect._api import Offset, Rejected, SourceBatch, SourceRecord
 from pabal.connect._config.options import Options
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, Transform, encoded, header_list, transformed
-from pabal.tables._rows import changes
 
 
 @dataclass(slots=True)

@@ -27,11 +27,11 @@ from pabal.connect._tasks.pipeline import Converted, records_of
 from pabal.connect._tasks.source_topics import LiveTopics
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, encoded, header_list
-from pabal.tables._rows import announced_columns
-from pabal.tables._rows.announced_columns import Announcement
-from pabal.tables._rows.places import Place
-from pabal.tables._rows.tagged_json import tagged, untagged
-from pabal.tables._rows.value_types import FieldError
+from pabal._rows import announced_columns
+from pabal._rows.announced_columns import Announcement
+from pabal._rows.places import Place
+from pabal._rows.tagged_json import tagged, untagged
+from pabal._rows.value_types import FieldError
 
 _COMMIT_SECONDS = 0.1
 # A source has recovered after this time, not at a commit: it may start over and fail again.

@@ -10,6 +10,8 @@ from typing import Literal
 
 from pabal import errors
 from pabal._client.settings import PartitionerName
+from pabal._rows.followed_keys import topic_partitioner, topic_spelling
+from pabal._rows.topic_spelling import Spelling
 from pabal.connect._config.error import ConfigError, TopicRefused
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.snapshot_diff import Comparison
@@ -17,8 +19,6 @@ from pabal.connect._repair.table_topics import Origin, Replacement, SnapshotRequ
 from pabal.connect._tasks.pipeline import Pipeline
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows.followed_keys import topic_partitioner, topic_spelling
-from pabal.tables._rows.topic_spelling import Spelling
 
 # A replacement finds deleted rows in the topic, which therefore has to keep each row's newest
 # record. The odd number of milliseconds marks a topic that was compacted by this choice.

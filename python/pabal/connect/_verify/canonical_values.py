@@ -11,9 +11,9 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
+from pabal._rows.json_values import MAX_SCALE, from_json, to_text
+from pabal._rows.type_names import INTEGER_DIGITS
 from pabal.connect._sinks.values import converter
-from pabal.tables._rows.json_values import MAX_SCALE, from_json, to_text
-from pabal.tables._rows.type_names import INTEGER_DIGITS
 
 Meaning = Callable[[Any], object]  # Two results count as equal if their `repr` is.
 ABSENT = "(no such column)", None  # The value of a column that a copy lacks. It equals no other.

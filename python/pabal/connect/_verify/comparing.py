@@ -18,14 +18,14 @@ from itertools import islice
 from typing import Any
 
 from pabal._base.real_time import monotonic
+from pabal._rows.changes import Change
+from pabal._rows.json_values import from_json, to_json, to_text
 from pabal.connect._verify.canonical_values import respelled
 from pabal.connect._verify.checksums import Checksums
 from pabal.connect._verify.data_path import Flow
 from pabal.connect._verify.report import Difference
 from pabal.connect._verify.row_pages import Page, Row
 from pabal.connect._verify.table_pair import Pair
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.json_values import from_json, to_json, to_text
 
 HELD_VALUES = 1_000_000  # About how many values of a table are compared one by one at a time.
 _ROUNDS = 4  # How often a changing row is read.

@@ -11,6 +11,8 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from pabal._rows.json_values import from_json
+from pabal._rows.type_names import FLOATS, INTEGER_DIGITS
 from pabal.connect._sources.rows import (
     Batch,
     CopyLines,
@@ -19,8 +21,6 @@ from pabal.connect._sources.rows import (
     keys_and_values,
     to_json,
 )
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.type_names import FLOATS, INTEGER_DIGITS
 
 Columns = Sequence[Sequence[Any]]  # Some rows, as a sequence of values for each column.
 Lines = Sequence[bytes]

@@ -12,13 +12,13 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, time_until
 from pabal._client.consuming.consumer import read_batches
 from pabal._protocol.records import Record, TopicPartition
+from pabal._rows.changes import Change
+from pabal._rows.decoding import decode
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect._config.definition import Definition
 from pabal.connect._status import ConnectorFailed, ConnectorStatus
 from pabal.connect._tasks.pipeline import decoders_of
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.decoding import decode
 
 _Decoder = Callable[[ConnectRecord], ConnectRecord]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from pabal.tables._rows.json_values import to_json
+from pabal._rows.json_values import to_json
 
 Kind = Literal["missing", "extra", "different", "changing"]
 Result = Literal["equal", "different", "unknown"]

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
+from pabal._rows.type_names import FLOATS, INTEGER_DIGITS
 from pabal.connect._drivers import quoted
 from pabal.connect._drivers.mysql import pymysql
 from pabal.connect._drivers.sqlite import affinity
@@ -30,7 +31,6 @@ from pabal.connect._verify.copy_format import (
     escaped,
     unpadded,
 )
-from pabal.tables._rows.type_names import FLOATS, INTEGER_DIGITS
 
 _MAX_BATCH_ROWS = 1024
 

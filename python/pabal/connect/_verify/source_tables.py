@@ -9,6 +9,8 @@ from functools import partial
 from itertools import zip_longest
 from typing import NamedTuple
 
+from pabal._rows.changes import Change
+from pabal._rows.decoding import decode
 from pabal.connect._config.definition import Definition
 from pabal.connect._sources.database_source import Snapshot
 from pabal.connect._sources.log_source import LogSource
@@ -22,8 +24,6 @@ from pabal.connect._sources.sqlite.source import SqliteSource
 from pabal.connect._transforms import encoded, header_list
 from pabal.connect._verify.copy_format import PADDED, Columns, Lines, json_columns, lines_of
 from pabal.connect._verify.scans import scan_sqlite
-from pabal.tables._rows.changes import Change
-from pabal.tables._rows.decoding import decode
 
 _NO_TRANSACTION = Transaction("", 0, {})
 

@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 
 from pabal._base.real_time import attempts, monotonic
+from pabal._rows.json_values import to_json
 from pabal.connect._api import ConfigError
 from pabal.connect._sources.snapshot_schedule import ALTERED, Postponed
 from pabal.connect._verify.comparing import Findings, compare
@@ -15,7 +16,6 @@ from pabal.connect._verify.data_path import Flow
 from pabal.connect._verify.report import Difference, Kind, TableResult
 from pabal.connect._verify.source_tables import Original, find_originals
 from pabal.connect._verify.table_pair import Pair
-from pabal.tables._rows.json_values import to_json
 
 _MAX_REPAIRED_KEYS = 10_000  # With more, the whole table is sent.
 _REQUEST_BYTES = 150_000  # Of keys. A longer request would have the whole table sent too.

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
 
+from pabal._rows.changes import Row
 from pabal.connect._api import ConfigError
 from pabal.connect._sinks.database import Database
 from pabal.connect._sinks.evolution import fold
@@ -16,7 +17,6 @@ from pabal.connect._verify.copy_format import Columns, Lines
 from pabal.connect._verify.row_pages import LinePage, Page, ValuePage
 from pabal.connect._verify.scans import SCANNERS
 from pabal.connect._verify.source_tables import Original
-from pabal.tables._rows.changes import Row
 
 
 class Pair:

@@ -11,9 +11,9 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._partitioning.dataset import Dataset, decoded, is_text
 from pabal._protocol.positions import parse_time
+from pabal._rows.arrow_types import pa, pc
 from pabal.explore._advising.model import SECOND, np
 from pabal.explore._advising.results import Columns, key_name, wait_text
-from pabal.tables._rows.arrow_types import pa, pc
 
 _MISSING = 2**63 - 1  # Sorts last.
 _EPOCH_SECONDS = (3e8, 5e9)  # From 1979 to 2128. Other numbers are hardly times.

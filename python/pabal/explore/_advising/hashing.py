@@ -16,11 +16,11 @@ from pabal._partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from
 from pabal._partitioning.key_counts import Sends, Tally
 from pabal._partitioning.lanes import fullest
 from pabal._partitioning.placing import by_row, called, partitioner_name, regrouped
+from pabal._rows.arrow_types import pa, pc
 from pabal.explore._advising.arrivals import Arrivals
 from pabal.explore._advising.model import SECOND, Keyed, Model, np
 from pabal.explore._advising.results import Columns, key_name
 from pabal.explore._batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_BYTES, STICKY_SECONDS
-from pabal.tables._rows.arrow_types import pa, pc
 from pabal.tables._writing.chunks import Recipe
 from pabal.tables._writing.frame_keys import key_column
 

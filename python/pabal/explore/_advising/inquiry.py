@@ -21,6 +21,7 @@ from pabal._partitioning.key_counts import Tally
 from pabal._partitioning.key_sources import Weight, listed_weights, tally_of
 from pabal._partitioning.row_counts import numbers_of
 from pabal._partitioning.topic_sample import sample_of
+from pabal._rows.arrow_types import pa
 from pabal.cluster._topic import Topic, scan_of
 from pabal.explore._advising.choice import Candidate
 from pabal.explore._advising.forecast import forecast_of
@@ -28,7 +29,6 @@ from pabal.explore._advising.hashing import Writer
 from pabal.explore._advising.key_columns import columns_of, plausible, spelling_notes
 from pabal.explore._advising.model import APART, SECOND, Goal, Keyed, Model, np
 from pabal.explore._advising.results import Columns, HotKey, key_name, wait_text
-from pabal.tables._rows.arrow_types import pa
 from pabal.tables._writing.writing import is_frame
 
 # Numbers with many divisors, so that groups of several sizes can share them evenly.

@@ -7,9 +7,9 @@ from itertools import chain, zip_longest
 from typing import Any
 
 from pabal._partitioning.dataset import Dataset, decoded, is_text
+from pabal._rows.arrow_types import pa, pc
 from pabal.explore._advising.arrivals import has_times
 from pabal.explore._advising.results import Columns
-from pabal.tables._rows.arrow_types import pa, pc
 
 _MOST_TRIED = 8
 _LONGEST_KEY = 100  # Mean bytes. Longer texts are content.

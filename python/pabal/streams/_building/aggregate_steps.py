@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from pabal._rows.column_types import hidden
 from pabal.streams._building.lineage import columns_in
 from pabal.streams._building.node import Columns, Node, key_of, labelled
 from pabal.streams._building.row_identity import refuse_recounting
 from pabal.tables._expressions.expr import Expr, column, literal
 from pabal.tables._expressions.outputs import Aggregation, split_aggregates
-from pabal.tables._rows.column_types import hidden
 
 TOTAL = "all_rows"  # The name and the value of a total's key.
 

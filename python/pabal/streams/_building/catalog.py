@@ -7,6 +7,13 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Protocol
 
+from pabal._rows import topic_types
+from pabal._rows.changes import Message
+from pabal._rows.column_types import NULL, structure_of, type_named
+from pabal._rows.inference import widened
+from pabal._rows.sampled_rows import SampledRows, sampled_rows
+from pabal._rows.topic_types import TopicTypes
+from pabal._rows.translation import Translator
 from pabal.streams._building.joined_keys import with_joined_keys
 from pabal.streams._building.key_samples import Sample
 from pabal.streams._building.key_schemas import ordered_across_key_schemas
@@ -15,13 +22,6 @@ from pabal.streams._building.steps import Ordered, Step
 from pabal.streams._building.used_columns import KEY
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.program_topic import FORMAT, ProgramTopic
-from pabal.tables._rows import topic_types
-from pabal.tables._rows.changes import Message
-from pabal.tables._rows.column_types import NULL, structure_of, type_named
-from pabal.tables._rows.inference import widened
-from pabal.tables._rows.sampled_rows import SampledRows, sampled_rows
-from pabal.tables._rows.topic_types import TopicTypes
-from pabal.tables._rows.translation import Translator
 
 _SAMPLED_OFFSETS = 10_000  # At each end of a topic.
 

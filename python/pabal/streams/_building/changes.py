@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 from pabal import _core
 from pabal.errors import PabalError
 from pabal.streams._building import stored_keys
-from pabal.tables._rows.column_types import Field, Schema, Type
+from pabal._rows.column_types import Field, Schema, Type
 
 __all__ = ["IncompatibleProgramError", "StateChange"]
 

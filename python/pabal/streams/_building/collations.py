@@ -12,13 +12,13 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Any, NamedTuple
 
+from pabal._rows import announced_columns, topic_types
+from pabal._rows.changes import POSITION
+from pabal._rows.column_types import REAL, Type, structure_of
+from pabal._rows.layout import layout_of
 from pabal.streams._building.steps import Step
 from pabal.streams._live.clients import Clients
 from pabal.tables._expressions.expr import Expr, column
-from pabal.tables._rows import announced_columns, topic_types
-from pabal.tables._rows.changes import POSITION
-from pabal.tables._rows.column_types import REAL, Type, structure_of
-from pabal.tables._rows.layout import layout_of
 
 __all__ = ["check_comparisons", "check_frames"]
 

@@ -6,9 +6,9 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any, NamedTuple, cast
 
+from pabal._rows.column_types import Field
 from pabal.streams._building.steps import Step
 from pabal.tables._expressions.expr import column
-from pabal.tables._rows.column_types import Field
 
 __all__ = ["Outline", "digests_of", "outlines_of"]
 

@@ -24,8 +24,8 @@ from pabal.streams._offline import preview
 from pabal.tables._expressions.expr import Expr, IntoExpr, call, column, column_or_literal, literal
 from pabal.tables._expressions.outputs import named_expressions
 from pabal.tables._expressions.windows import optional_microseconds
-from pabal.tables._rows.column_types import Type, hidden
-from pabal.tables._rows.row_types import row_type, typed
+from pabal._rows.column_types import Type, hidden
+from pabal._rows.row_types import row_type, typed
 
 if TYPE_CHECKING:
     from pabal.streams._building.table import Table

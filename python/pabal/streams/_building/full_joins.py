@@ -10,13 +10,13 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 
+from pabal._rows.inference import widened
 from pabal.streams._building.joins import Join
 from pabal.streams._building.key_match import KeyMatch
 from pabal.streams._building.lineage import columns_in, key_origins, may_be_null, right_name
 from pabal.streams._building.node import Exprs, Node, key_of, legal_name
 from pabal.streams._building.table_steps import with_matches
 from pabal.tables._expressions.expr import Expr, column
-from pabal.tables._rows.inference import widened
 
 __all__ = ["for_comparing", "joined_tables"]
 

@@ -12,6 +12,8 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from pabal._client.serializing import serializers
+from pabal._rows.column_types import Field, Schema
+from pabal._rows.json_values import from_json
 from pabal.streams._building.key_match import KeyMatch
 from pabal.streams._building.key_samples import Sample, SampledKeys
 from pabal.streams._building.lineage import (
@@ -24,8 +26,6 @@ from pabal.streams._building.lineage import (
 from pabal.streams._building.sources import OPAQUE_KEY
 from pabal.streams._building.steps import Step, rebuilt
 from pabal.streams._functions.stateless import key_serializer_call
-from pabal.tables._rows.column_types import Field, Schema
-from pabal.tables._rows.json_values import from_json
 
 __all__ = ["with_joined_keys"]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pabal._rows.column_types import Type
 from pabal.streams._building.lineage import (
     Origin,
     columns_in,
@@ -16,7 +17,6 @@ from pabal.streams._building.node import Columns
 from pabal.streams._building.steps import Step
 from pabal.tables._expressions.expr import Expr, column
 from pabal.tables._expressions.functions import when
-from pabal.tables._rows.column_types import Type
 
 __all__ = ["KeyCheck", "KeyMatch"]
 

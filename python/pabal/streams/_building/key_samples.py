@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._client.serializing import serializers
+from pabal._rows.changes import Message
+from pabal._rows.column_types import Field, Schema, Type
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import layout_of
+from pabal._rows.registry_formats import has_schema_id
 from pabal.streams._building.sources import key_options
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.translation import Translation
-from pabal.tables._rows.changes import Message
-from pabal.tables._rows.column_types import Field, Schema, Type
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import layout_of
-from pabal.tables._rows.registry_formats import has_schema_id
 
 __all__ = ["Sample", "SampledKeys"]
 

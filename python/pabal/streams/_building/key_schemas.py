@@ -14,16 +14,16 @@ from dataclasses import replace
 
 from pabal import errors
 from pabal._protocol.records import Record
+from pabal._rows.changes import POSITION
+from pabal._rows.decoding import key_text
+from pabal._rows.key_spellings import has_two_spellings, spelling_of
+from pabal._rows.layout import KEY_COLUMNS
+from pabal._rows.topic_types import outer_records
 from pabal.registry._schemas.schema_ids import registry_of
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.key_order import KeyOrder
 from pabal.streams._live.clients import Clients
 from pabal.tables._expressions.functions import record
-from pabal.tables._rows.changes import POSITION
-from pabal.tables._rows.decoding import key_text
-from pabal.tables._rows.key_spellings import has_two_spellings, spelling_of
-from pabal.tables._rows.layout import KEY_COLUMNS
-from pabal.tables._rows.topic_types import outer_records
 
 __all__ = ["ordered_across_key_schemas"]
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from pabal._rows.column_types import hidden
 from pabal.streams._building.node import Columns
 from pabal.streams._building.steps import Step
 from pabal.tables._expressions.expr import Expr, column
 from pabal.tables._expressions.functions import record
-from pabal.tables._rows.column_types import hidden
 
 CHANGE_KEY = ("with_key", "aggregate", "process", "join_table", "join_streams")
 _PICK_A_VALUE = ("first", "last", "min", "max")

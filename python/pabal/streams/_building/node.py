@@ -13,8 +13,8 @@ from pabal.streams._building.steps import Step, Steps
 from pabal.tables._expressions.expr import Expr, IntoExpr, column
 from pabal.tables._expressions.functions import record
 from pabal.tables._expressions.outputs import named_expressions
-from pabal.tables._rows.column_types import hidden
-from pabal.tables._rows.row_types import RowType, untyped
+from pabal._rows.column_types import hidden
+from pabal._rows.row_types import RowType, untyped
 
 if TYPE_CHECKING:
     from pabal import _core
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pabal.streams._functions.keyed import KeyedCall
     from pabal.streams._functions.stateless import Call
     from pabal.streams._live.clients import Servers
-    from pabal.tables._rows.column_types import Format
+    from pabal._rows.column_types import Format
 
 Columns = Sequence[tuple[str, Expr]]
 Exprs = IntoExpr | Iterable[IntoExpr]

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from pabal._rows.row_types import row_type
+from pabal._rows.type_hints import shown
+from pabal._rows.unions import classes_of
 from pabal.streams._building.node import Node
 from pabal.streams._functions import stateless
 from pabal.tables._expressions.expr import column
-from pabal.tables._rows.row_types import row_type
-from pabal.tables._rows.type_hints import shown
-from pabal.tables._rows.unions import classes_of
 
 
 def of_type(node: Node, kind: object) -> Node:

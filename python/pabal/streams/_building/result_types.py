@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from pabal._rows.column_types import NULL, Columns, Type, list_of, structure_of
+from pabal._rows.layout import TYPES, Layout
 from pabal.streams._building.lineage import right_name
 from pabal.streams._building.steps import Step
 from pabal.streams._building.used_columns import KEEP_VALUES
 from pabal.tables._expressions.expr import Expr
-from pabal.tables._rows.column_types import NULL, Columns, Type, list_of, structure_of
-from pabal.tables._rows.layout import TYPES, Layout
 
 _COMPUTING = ("aggregate", "call", "over", "process")  # They may put any value under an old name.
 

@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from pabal._base.arguments import TopicName, topic_name
 from pabal._base.guesses import did_you_mean
 from pabal._client.serializing.serializers import Deserializer, deserializer_of
+from pabal._rows.class_fields import class_fields
+from pabal._rows.column_types import NULL, VARIANT, Field, Schema, Type, structure_of
+from pabal._rows.inference import OF_CLASS
+from pabal._rows.row_types import RowType, column_type, row_type, untyped
+from pabal._rows.topic_types import TopicTypes
 from pabal.registry._schemas.schema_ids import registry_of
 from pabal.streams._building.steps import Step
 from pabal.streams._building.used_columns import ROW, whole
 from pabal.streams._functions.known_columns import KnownColumns
 from pabal.streams._functions.source_table import SourceTable
 from pabal.streams._functions.translation import Translation
-from pabal.tables._rows.class_fields import class_fields
-from pabal.tables._rows.column_types import NULL, VARIANT, Field, Schema, Type, structure_of
-from pabal.tables._rows.inference import OF_CLASS
-from pabal.tables._rows.row_types import RowType, column_type, row_type, untyped
-from pabal.tables._rows.topic_types import TopicTypes
 
 if TYPE_CHECKING:
     from pabal.registry._client import RegistryClient

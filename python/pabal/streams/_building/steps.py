@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pabal.streams._functions.keyed import KeyedCall
     from pabal.streams._functions.stateless import Call
     from pabal.tables._expressions.expr import Expr
-    from pabal.tables._rows.column_types import Type
+    from pabal._rows.column_types import Type
 
 _PASS_KEY_ON = ("select", "filter", "call", "explode", "join_foreign")
 

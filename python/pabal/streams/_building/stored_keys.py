@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Any
 
 from pabal import _core
-from pabal.tables._rows.column_types import Field, Schema, Type
+from pabal._rows.column_types import Field, Schema, Type
 
 Entry = tuple[bytes, bool]  # The key of a changelog's record, and whether it has a value.
 

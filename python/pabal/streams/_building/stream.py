@@ -15,7 +15,7 @@ from pabal.streams._functions import stateless
 from pabal.tables._expressions.expr import Expr, IntoExpr, column
 from pabal.tables._expressions.functions import when
 from pabal.tables._expressions.windows import microseconds
-from pabal.tables._rows.column_types import hidden
+from pabal._rows.column_types import hidden
 
 __all__ = ["Stream"]
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
+from pabal._rows.column_types import hidden
 from pabal.streams._building.lineage import columns_in, right_name
 from pabal.streams._building.steps import Step
 from pabal.tables._expressions.expr import Expr, column
-from pabal.tables._rows.column_types import hidden
 
 __all__ = ["KEEP_VALUES", "KEY", "ROW", "columns_in", "used_columns", "whole"]
 

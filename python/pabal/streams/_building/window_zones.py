@@ -9,13 +9,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pabal import errors
+from pabal._rows import topic_types
+from pabal._rows.column_types import Type
 from pabal.streams._building.lineage import origin_of
 from pabal.streams._building.node import Node
 from pabal.streams._building.steps import Step
 from pabal.streams._live.clients import Clients
 from pabal.tables._expressions.expr import column
-from pabal.tables._rows import topic_types
-from pabal.tables._rows.column_types import Type
 
 __all__ = ["sinks_in_utc", "with_local_bounds"]
 

@@ -11,8 +11,8 @@ from pabal import _core
 from pabal._base.libraries import library
 from pabal.streams._functions.calls import Outcome, failure, joined
 from pabal.streams._functions.slow import Watch
-from pabal.tables._rows.frames import arrow_table, library_of
-from pabal.tables._rows.row_types import RowType
+from pabal._rows.frames import arrow_table, library_of
+from pabal._rows.row_types import RowType
 
 __all__ = ["BatchRunner", "pandas_frame", "table_maker"]
 
@@ -44,7 +44,7 @@ def _record_batch(frame: _core.Frame) -> object:
 
 def pandas_frame(frame: _core.Frame) -> object:
     """Return the rows as a function for pandas gets them."""
-    from pabal.tables._rows.pandas_columns import numpy_frame  # noqa: PLC0415 - it needs pyarrow
+    from pabal._rows.pandas_columns import numpy_frame  # noqa: PLC0415 - it needs pyarrow
 
     return numpy_frame(_arrow_table(frame))
 

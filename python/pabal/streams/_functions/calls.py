@@ -14,9 +14,9 @@ from typing import NamedTuple
 from pabal import _core
 from pabal._client.serializing.serializers import RegistryUnavailableError
 from pabal.errors import PabalError
-from pabal.tables._rows.column_types import Schema
-from pabal.tables._rows.row_types import RowType
-from pabal.tables._rows.value_types import FieldError
+from pabal._rows.column_types import Schema
+from pabal._rows.row_types import RowType
+from pabal._rows.value_types import FieldError
 
 __all__ = ["Call", "Failure", "Outcome", "failure", "is_own_code", "joined"]
 

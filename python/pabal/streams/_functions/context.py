@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pabal._protocol.record_codec import Cursor
-from pabal.tables._rows.column_types import hidden
+from pabal._rows.column_types import hidden
 
 if TYPE_CHECKING:
     from pabal import _core

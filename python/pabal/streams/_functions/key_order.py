@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from pabal._rows import changes
+from pabal._rows.column_types import Type
+from pabal._rows.connect_json import has_schema
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import layout_of
 from pabal.streams._functions.calls import ChangedTableError
 from pabal.streams._functions.context import Context
-from pabal.tables._rows import changes
-from pabal.tables._rows.column_types import Type
-from pabal.tables._rows.connect_json import has_schema
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import layout_of
 
 __all__ = ["KeyOrder"]
 

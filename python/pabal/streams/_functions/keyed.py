@@ -13,16 +13,16 @@ from pabal.streams._functions.code_text import code_text, project_text
 from pabal.streams._functions.context import RECORD_COLUMNS, Context
 from pabal.streams._functions.keyed_runner import KeyedRunner, Slot
 from pabal.streams._functions.signatures import UNKNOWN, Signature, item_of
-from pabal.tables._rows.annotated_types import value_type
-from pabal.tables._rows.class_fields import class_fields
-from pabal.tables._rows.column_types import Schema
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.places import Place
-from pabal.tables._rows.row_types import RowType
-from pabal.tables._rows.tagged_json import tagged, untagged
-from pabal.tables._rows.type_hints import shown
-from pabal.tables._rows.unions import classes_of
-from pabal.tables._rows.value_types import FieldError, Member, ValueType, raise_first
+from pabal._rows.annotated_types import value_type
+from pabal._rows.class_fields import class_fields
+from pabal._rows.column_types import Schema
+from pabal._rows.json_values import to_json
+from pabal._rows.places import Place
+from pabal._rows.row_types import RowType
+from pabal._rows.tagged_json import tagged, untagged
+from pabal._rows.type_hints import shown
+from pabal._rows.unions import classes_of
+from pabal._rows.value_types import FieldError, Member, ValueType, raise_first
 
 __all__ = ["KeyedCall", "fold_call", "process_call"]
 

@@ -13,9 +13,9 @@ from pabal._base.duration import Duration, seconds
 from pabal.streams._functions.calls import Failure, failure
 from pabal.streams._functions.context import Context, RecordColumns
 from pabal.streams._functions.slow import Watch
-from pabal.tables._rows.row_types import RowType
-from pabal.tables._rows.tagged_json import Written
-from pabal.tables._rows.value_types import raise_first
+from pabal._rows.row_types import RowType
+from pabal._rows.tagged_json import Written
+from pabal._rows.value_types import raise_first
 
 __all__ = ["KeyedContext", "KeyedOutcome", "KeyedRunner", "Slot"]
 

@@ -9,12 +9,12 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.notices import log_once
+from pabal._rows import changes
+from pabal._rows.column_types import Field, Type, type_named
+from pabal._rows.json_values import from_json, to_json, to_text
+from pabal._rows.layout import layout_of
 from pabal.streams._building.used_columns import ROW
 from pabal.streams._functions.calls import ChangedTableError
-from pabal.tables._rows import changes
-from pabal.tables._rows.column_types import Field, Type, type_named
-from pabal.tables._rows.json_values import from_json, to_json, to_text
-from pabal.tables._rows.layout import layout_of
 
 __all__ = ["KnownColumns"]
 

@@ -11,7 +11,7 @@ from pabal import _core
 from pabal.streams._functions.calls import Failure, Outcome, failure
 from pabal.streams._functions.context import Context, RecordColumns
 from pabal.streams._functions.slow import Watch
-from pabal.tables._rows.row_types import RowType
+from pabal._rows.row_types import RowType
 
 __all__ = ["Batch", "RowRunner", "Rows", "each_result", "kept_rows", "one_result"]
 

@@ -11,10 +11,10 @@ from typing import Any
 
 from pabal._base.deferred_annotations import signature_of
 from pabal.streams._functions.context import Context
-from pabal.tables._rows.class_fields import class_fields
-from pabal.tables._rows.row_types import RowType, row_type, typed
-from pabal.tables._rows.type_hints import name_of, resolve, shown, without_none
-from pabal.tables._rows.unions import classes_of, kinds_of
+from pabal._rows.class_fields import class_fields
+from pabal._rows.row_types import RowType, row_type, typed
+from pabal._rows.type_hints import name_of, resolve, shown, without_none
+from pabal._rows.unions import classes_of, kinds_of
 
 __all__ = ["UNKNOWN", "Signature", "item_of"]
 

@@ -7,14 +7,14 @@ import logging
 from collections.abc import Callable, Collection, Mapping, Set
 from dataclasses import dataclass, field
 
+from pabal._rows import changes
+from pabal._rows.decoding import table_of
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import layout_of
+from pabal._rows.topic_types import TopicTypes
 from pabal.errors import PabalError
 from pabal.streams._functions.calls import ChangedTableError
 from pabal.streams._functions.context import Context
-from pabal.tables._rows import changes
-from pabal.tables._rows.decoding import table_of
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import layout_of
-from pabal.tables._rows.topic_types import TopicTypes
 
 __all__ = ["SourceTable"]
 

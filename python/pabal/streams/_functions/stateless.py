@@ -33,10 +33,10 @@ from pabal.streams._functions.row_runners import (
     one_result,
 )
 from pabal.streams._functions.signatures import UNKNOWN, Signature, item_of
-from pabal.tables._rows.column_types import Schema
-from pabal.tables._rows.row_types import RowType, entering, row_type, untyped
-from pabal.tables._rows.type_hints import shown, without_none
-from pabal.tables._rows.union_rows import Errors, Kinds, with_types
+from pabal._rows.column_types import Schema
+from pabal._rows.row_types import RowType, entering, row_type, untyped
+from pabal._rows.type_hints import shown, without_none
+from pabal._rows.union_rows import Errors, Kinds, with_types
 
 __all__ = [
     "Call",

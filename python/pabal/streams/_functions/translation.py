@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 
 from pabal import _core
 from pabal._client.serializing.serializers import Deserializer
+from pabal._rows import changes
+from pabal._rows.column_types import Field, Schema, Type
+from pabal._rows.decoding import CONNECTOR_HEADER, DELETED, decode
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.row_types import row_type, untyped
+from pabal._rows.translation import Translator
 from pabal.streams._functions.calls import ChangedTableError, Runner
 from pabal.streams._functions.context import RECORD_COLUMNS, Context
 from pabal.streams._functions.key_order import KeyOrder
 from pabal.streams._functions.known_columns import KnownColumns
 from pabal.streams._functions.row_runners import RowRunner, Rows, one_result
 from pabal.streams._functions.source_table import SourceTable
-from pabal.tables._rows import changes
-from pabal.tables._rows.column_types import Field, Schema, Type
-from pabal.tables._rows.decoding import CONNECTOR_HEADER, DELETED, decode
-from pabal.tables._rows.json_values import to_json, to_text
-from pabal.tables._rows.row_types import row_type, untyped
-from pabal.tables._rows.translation import Translator
 
 if TYPE_CHECKING:
     from pabal.registry._client import RegistryClient

@@ -27,7 +27,7 @@ from pabal._host.signals import handled_by
 from pabal._host.watchdog import watch_process
 from pabal.streams._functions.calls import Failure, Outcome, Runner, joined
 from pabal.streams._functions.worker_guard import mark_as_worker, refuse_in_worker
-from pabal.tables._rows.row_types import RowType
+from pabal._rows.row_types import RowType
 
 __all__ = ["WorkerPool", "serve"]
 

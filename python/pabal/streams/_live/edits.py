@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from pabal import _core
+from pabal._rows import changes
+from pabal._rows.topic_spelling import Spelling
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.streams._building.changes import StateChange
 from pabal.streams._building.digests import Outline
@@ -16,8 +18,6 @@ from pabal.streams._building.sources import Inferred
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.program_topic import ProgramTopic, Version
 from pabal.streams._live.topic_limits import missed_deletions
-from pabal.tables._rows import changes
-from pabal.tables._rows.topic_spelling import Spelling
 
 __all__ = ["Branch", "Defined", "Edit"]
 

@@ -7,12 +7,12 @@ from typing import Any
 
 from pabal import _core
 from pabal._client.producing.partitioners import key_partitioner
+from pabal._rows.followed_keys import topic_partitioner, topic_spelling
+from pabal._rows.topic_spelling import Spelling
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.stateless import key_serializer_call
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.program_topic import ProgramTopic
-from pabal.tables._rows.followed_keys import topic_partitioner, topic_spelling
-from pabal.tables._rows.topic_spelling import Spelling
 
 _NULL_GROUP = "\N{SYMBOL FOR NULL}".encode()  # See cpp/columns/formats.h.
 _OTHER_KIND = {"integer": str, "text": int}

@@ -20,12 +20,12 @@ from pabal import _core
 from pabal.errors import PabalError
 from pabal.admin._internal_topics.table import Table
 from pabal.admin._links.commit_log import LISTED, kind_of
-from pabal.tables._rows.arrow_names import spelling_of, type_spelled
+from pabal._rows.arrow_names import spelling_of, type_spelled
 from pabal.streams._building.changes import FieldHistory, StoreDescription
 from pabal.streams._live.clients import Clients
 from pabal.streams._building.sources import Inferred
-from pabal.tables._rows.followed_keys import restored_spelling, stored_spelling
-from pabal.tables._rows.topic_spelling import Spelling
+from pabal._rows.followed_keys import restored_spelling, stored_spelling
+from pabal._rows.topic_spelling import Spelling
 
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}

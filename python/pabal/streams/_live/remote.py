@@ -16,7 +16,7 @@ from pabal.errors import KafkaError, PabalError
 from pabal.streams._live.callers import listed_token
 from pabal.streams._live.clients import Clients
 from pabal.streams._reports import Report, StreamsError
-from pabal.tables._rows.json_values import from_json
+from pabal._rows.json_values import from_json
 
 _STATUS_SECONDS = 2.0
 _LOGIN_SECONDS = 10.0  # For an instance to find a new token in the program's topic.

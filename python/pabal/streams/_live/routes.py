@@ -13,7 +13,7 @@ from pabal._http.server import HttpError, Request, Response, Route
 from pabal.streams._live.routing import Router, packed
 from pabal.streams._queries import PAGE_ROWS, TableLayout, TableView, find_table
 from pabal.streams._reports import Report, StreamsError
-from pabal.tables._rows.json_values import from_json, to_json
+from pabal._rows.json_values import from_json, to_json
 
 DEFAULT_ROWS = 1000
 MOST_ROWS = 1_000_000

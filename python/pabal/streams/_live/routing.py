@@ -11,7 +11,7 @@ from pabal._base.real_time import retry
 from pabal._http.server import HttpError
 from pabal.streams._live.remote import Remote
 from pabal.streams._queries import Page, TableLayout
-from pabal.tables._rows.column_types import Schema, Type
+from pabal._rows.column_types import Schema, Type
 
 _ATTEMPT_SECONDS = 5.0
 _REASONS = {

@@ -13,9 +13,9 @@ from typing import NamedTuple
 from pabal import _core
 from pabal._client.consuming.consumer import read_batches
 from pabal._protocol.records import Record
+from pabal._rows.changes import COLUMNS, KEY_COLUMNS, Headers
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.spill import temporary_spill
-from pabal.tables._rows.changes import COLUMNS, KEY_COLUMNS, Headers
 
 __all__ = ["StaleRows", "stale_rows", "write_deletions"]
 

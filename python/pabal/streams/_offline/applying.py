@@ -16,9 +16,9 @@ from pabal.streams._building.node import Program
 from pabal.streams._failures import Failures
 from pabal.streams._functions.batch_runner import pandas_frame
 from pabal.streams._offline import in_memory
-from pabal.tables._rows.column_types import Columns, Field, Format, Type
-from pabal.tables._rows.frames import arrow_table
-from pabal.tables._rows.row_types import untyped
+from pabal._rows.column_types import Columns, Field, Format, Type
+from pabal._rows.frames import arrow_table
+from pabal._rows.row_types import untyped
 
 _log = logging.getLogger("pabal.streams")
 _FAILURE = tuple(
@@ -87,7 +87,7 @@ def _types_of(data: Any) -> Columns:
     kind = in_memory.library_of(data)
     if kind not in ("polars", "pandas", "pyarrow") or not find_spec("pyarrow"):
         return {}
-    from pabal.tables._rows.arrow_types import column_type, pa  # noqa: PLC0415 - it needs pyarrow
+    from pabal._rows.arrow_types import column_type, pa  # noqa: PLC0415 - it needs pyarrow
 
     fields = list(getattr(data, "schema", ())) if kind == "pyarrow" else []
     for name in () if kind == "pyarrow" else getattr(data, "columns", ()):

@@ -18,8 +18,8 @@ from pabal.streams._building.sources import following_its_table
 from pabal.streams._building.steps import Step
 from pabal.streams._building.time_checks import is_outside_utc, with_zone_check
 from pabal.streams._queries import Page, TableLayout, TableView, find_table, tables_of
-from pabal.tables._rows.column_types import Field, Format, Schema, Type
-from pabal.tables._rows.row_types import RowType, column_type, untyped
+from pabal._rows.column_types import Field, Format, Schema, Type
+from pabal._rows.row_types import RowType, column_type, untyped
 
 Moment = datetime | str | int
 # A key, value, headers, timestamp and partition, as `_core.Driver.append` takes them.

@@ -26,7 +26,7 @@ from pabal.streams._times import Times, times_of
 from pabal.tables._expressions.windows import total
 
 if TYPE_CHECKING:
-    from pabal.tables._rows.row_types import RowType
+    from pabal._rows.row_types import RowType
 
 __all__ = ["OutputRecord", "TestClock", "TestDriver"]
 

@@ -8,8 +8,8 @@ from decimal import Decimal
 from typing import Any, get_origin
 
 from pabal._base.deferred_annotations import annotations_of
-from pabal.tables._rows import row_types
-from pabal.tables._rows.column_types import Field, Type, type_named
+from pabal._rows import row_types
+from pabal._rows.column_types import Field, Type, type_named
 
 # A class comes before its base class.
 SCALAR_TYPES: dict[type, Type] = {

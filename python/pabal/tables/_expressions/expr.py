@@ -24,7 +24,7 @@ from pabal.tables._expressions.namespaces import (
     StructFunctions,
 )
 from pabal.tables._expressions.window_functions import LookingBack
-from pabal.tables._rows.column_types import Type
+from pabal._rows.column_types import Type
 
 Scalar: TypeAlias = (
     bool | int | Decimal | float | str | bytes | date | time | timedelta | UUID | Enum | None

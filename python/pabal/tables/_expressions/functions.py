@@ -18,7 +18,7 @@ from pabal.tables._expressions.expr import (
     literal,
 )
 from pabal.tables._expressions.outputs import flattened, named_expressions
-from pabal.tables._rows.column_types import hidden
+from pabal._rows.column_types import hidden
 
 
 def col(name: str) -> Expr:

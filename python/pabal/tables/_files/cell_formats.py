@@ -10,7 +10,7 @@ from decimal import Context, Decimal
 from functools import lru_cache
 
 from pabal._client.serializing.json_writing import number_of
-from pabal.tables._rows.type_names import INT64, is_real
+from pabal._rows.type_names import INT64, is_real
 
 __all__ = [
     "AMOUNTS",

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat
 from json.encoder import encode_basestring
 
+from pabal._rows.json_values import from_json
+from pabal._rows.type_names import type_for
 from pabal.tables._files.cell_formats import (
     INTEGER,
     LOOSE,
@@ -22,8 +24,6 @@ from pabal.tables._files.cell_formats import (
     looks_like,
 )
 from pabal.tables._files.text_lines import UnreadableText
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.type_names import type_for
 
 __all__ = ["Column"]
 

@@ -12,12 +12,12 @@ from functools import partial
 from itertools import islice
 
 from pabal._core import CellForm, CsvBlock
+from pabal._rows.json_values import to_json
 from pabal.tables._files.csv_cells import Cells
 from pabal.tables._files.csv_rows import CsvFormat, CsvRows
 from pabal.tables._files.file_rows import BadRow, BadRowError, written
 from pabal.tables._files.text_lines import LineReader, Place
 from pabal.tables._files.working_ahead import map_ahead
-from pabal.tables._rows.json_values import to_json
 
 _Field = tuple[int, str, CellForm, Callable[[str], str]]
 

@@ -9,14 +9,14 @@ from dataclasses import dataclass, field
 from functools import cache, cached_property, partial
 from itertools import groupby, pairwise
 
+from pabal._rows.layout import MAX_COLUMNS
 from pabal.tables._files.cell_formats import looks_like
 from pabal.tables._files.csv_cells import Splitter, is_blank
 from pabal.tables._files.csv_totals import is_total
 from pabal.tables._files.text_lines import UnreadableText
 
-__all__ = ["MAX_COLUMNS", "Layout", "layout_of"]
+__all__ = ["Layout", "layout_of"]
 
-MAX_COLUMNS = 1000
 _DELIMITERS = "\t;|,"  # Of two that fit equally well, the first is rarer within cells.
 _JUDGED_ROWS = 40  # So many show which columns have numbers or dates.
 _YEAR = re.compile(r"(19|20)\d\d")

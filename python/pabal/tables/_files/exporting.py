@@ -15,9 +15,9 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from pabal._base.libraries import library
+from pabal._rows.arrow_types import pa, pc
 from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._reading.frame_reading import FrameReader
-from pabal.tables._rows.arrow_types import pa, pc
 
 Writer = Callable[[Path, Any, Iterable[Any]], None]
 

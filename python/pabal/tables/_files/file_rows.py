@@ -13,11 +13,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from pabal.tables._files.csv_layout import MAX_COLUMNS
+from pabal._rows.column_types import type_named
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import MAX_COLUMNS
+from pabal._rows.type_names import inferred_type, is_real, widened
 from pabal.tables._files.text_lines import LineReader, Place, UnreadableText
-from pabal.tables._rows.column_types import type_named
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.type_names import inferred_type, is_real, widened
 
 __all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json", "written"]
 

@@ -13,17 +13,17 @@ from typing import Any
 from pabal import _core
 from pabal._base.arguments import INT64
 from pabal._base.notices import warn
+from pabal._rows.changes import Headers
+from pabal._rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, type_named
+from pabal._rows.inference import OF_CLASS
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import Layout
 from pabal.tables._files.csv_blocks import read_csv
 from pabal.tables._files.csv_rows import CsvFormat
 from pabal.tables._files.file_rows import JsonRows
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._frame_marks import marked
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, type_named
-from pabal.tables._rows.inference import OF_CLASS
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import Layout
 from pabal.tables._writing.chunks import Chunk, Recipe, chunks_of_values, refusal
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")

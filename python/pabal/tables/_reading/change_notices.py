@@ -8,9 +8,9 @@ from contextlib import suppress
 
 from pabal._base.notices import log_once
 from pabal._protocol.records import Record
-from pabal.tables._rows.changes import COLUMNS, OPERATION, UNCHANGED, Headers, names_in
-from pabal.tables._rows.decoding import is_envelope
-from pabal.tables._rows.registry_formats import framed
+from pabal._rows.changes import COLUMNS, OPERATION, UNCHANGED, Headers, names_in
+from pabal._rows.decoding import is_envelope
+from pabal._rows.registry_formats import framed
 
 _MOST_NAMES = 20
 

@@ -9,13 +9,13 @@ from itertools import product
 from typing import Any
 
 from pabal._base.notices import warn
+from pabal._rows.arrow_types import field_type, pa, pc
+from pabal._rows.changes import UNCHANGED, Headers
+from pabal._rows.column_types import NULL, TEXT, Columns, Type, structure_of
+from pabal._rows.inference import MOST_DIGITS, USUAL_DIGITS
+from pabal._rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
+from pabal._rows.registry_formats import SCHEMA_IDS
 from pabal.tables._reading.json_columns import MAX_DEPTH, json_object, mask_of
-from pabal.tables._rows.arrow_types import field_type, pa, pc
-from pabal.tables._rows.changes import UNCHANGED, Headers
-from pabal.tables._rows.column_types import NULL, TEXT, Columns, Type, structure_of
-from pabal.tables._rows.inference import MOST_DIGITS, USUAL_DIGITS
-from pabal.tables._rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
-from pabal.tables._rows.registry_formats import SCHEMA_IDS
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".
 

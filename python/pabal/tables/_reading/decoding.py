@@ -21,25 +21,25 @@ from pabal._client.serializing.serializers import (
 )
 from pabal._core import RecordList, RowIterator
 from pabal._protocol.records import Record
+from pabal._rows.changes import Headers
+from pabal._rows.inference import type_of
+from pabal._rows.json_values import ExactNumber, from_json
+from pabal._rows.layout import IS_TEXT
+from pabal._rows.protobuf_types import message_fields
+from pabal._rows.registry_formats import PARTS, SCHEMA_IDS, Decoder, Encoded, Part, framed
+from pabal._rows.unwrapping import Unwrapper
 from pabal.registry._client import RegistryClient, RegistryError, client_of, latest_schema, urls_of
 from pabal.registry._schemas.schema_ids import registry_of
 from pabal.tables._options import ReadOptions, WaitOptions
 from pabal.tables._row import Row
 from pabal.tables._row_headers import RowHeaders
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.inference import type_of
-from pabal.tables._rows.json_values import ExactNumber, from_json
-from pabal.tables._rows.layout import IS_TEXT
-from pabal.tables._rows.protobuf_types import message_fields
-from pabal.tables._rows.registry_formats import PARTS, SCHEMA_IDS, Decoder, Encoded, Part, framed
-from pabal.tables._rows.unwrapping import Unwrapper
 from pabal.tables._search.filtering import Sieve
 from pabal.tables._search.key_choice import KeySieve
 from pabal.tables._search.terms import Term
 
 if TYPE_CHECKING:
+    from pabal._rows.avro_defaults import AvroDefaults
     from pabal.tables._expressions.expr import Expr
-    from pabal.tables._rows.avro_defaults import AvroDefaults
 
 _REGISTRY_SECONDS = 2.0
 _BINARY_FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf"}
@@ -246,7 +246,7 @@ class RowDecoder:
 
     @cached_property
     def _defaults(self) -> AvroDefaults:
-        from pabal.tables._rows.avro_defaults import AvroDefaults
+        from pabal._rows.avro_defaults import AvroDefaults
 
         assert self._schemas is not None
         return AvroDefaults(self._schemas.registry, f"{self.topic}-value", self.fields)

@@ -7,11 +7,11 @@ from contextlib import closing
 
 from pabal._core import RecordExamples
 from pabal._protocol.records import Record
+from pabal._rows.column_types import ANY, NULL, VARIANT, Type, structure_of
+from pabal._rows.registry_formats import framed
 from pabal.tables._frame_marks import checksum_in
 from pabal.tables._reading.json_columns import json_object
 from pabal.tables._reading.scan import Scan
-from pabal.tables._rows.column_types import ANY, NULL, VARIANT, Type, structure_of
-from pabal.tables._rows.registry_formats import framed
 from pabal.tables._search.declarations import HEADERS, layout_if_valid
 
 _OF_A_KIND = 32

@@ -17,6 +17,10 @@ from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal._protocol.records import Record
+from pabal._rows.arrow_types import arrow_type, chosen_types, pa, pc
+from pabal._rows.changes import Headers
+from pabal._rows.column_types import ANY, NULL, Columns, Type, structure_of
+from pabal._rows.inference import PLAIN, USUAL_DIGITS
 from pabal.tables._core_columns import nulls
 from pabal.tables._reading import change_notices
 from pabal.tables._reading.declarations import distinct_headers, frame_columns, pandas_notes
@@ -29,10 +33,6 @@ from pabal.tables._reading.polars_frames import to_polars, with_enums
 from pabal.tables._reading.record_batches import batch_of, runs_of
 from pabal.tables._reading.scan import Scan
 from pabal.tables._row import METADATA, name_beside
-from pabal.tables._rows.arrow_types import arrow_type, chosen_types, pa, pc
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.column_types import ANY, NULL, Columns, Type, structure_of
-from pabal.tables._rows.inference import PLAIN, USUAL_DIGITS
 from pabal.tables._search.decoding import Part
 from pabal.tables._search.terms import VALUE, Term, member
 from pabal.tables._writing.pandas_frames import to_pandas

@@ -8,11 +8,11 @@ from itertools import chain
 from typing import Any, Literal
 
 from pabal._client.serializing.serializers import Deserializer
+from pabal._rows.arrow_types import pa
 from pabal.tables._options import ReadOptions
 from pabal.tables._reading.decoding import Original
 from pabal.tables._reading.record_batches import batch_of
 from pabal.tables._row import Row
-from pabal.tables._rows.arrow_types import pa
 from pabal.tables._search.decoding import Part
 from pabal.tables._writing.chunks import CHUNK_ROWS, Chunk
 from pabal.tables._writing.encoding import encoded

@@ -16,13 +16,13 @@ from functools import reduce
 from typing import Any
 
 from pabal._base.notices import warn
+from pabal._rows.arrow_types import arrow_type, pa, pc
+from pabal._rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
+from pabal._rows.inference import USUAL_DIGITS, type_of, widened, widened_columns
+from pabal._rows.json_values import NUMBER, from_json, to_json, to_text
+from pabal._rows.layout import MAX_COLUMNS
+from pabal._rows.type_names import is_real
 from pabal.tables._core_columns import read_json
-from pabal.tables._files.csv_layout import MAX_COLUMNS
-from pabal.tables._rows.arrow_types import arrow_type, pa, pc
-from pabal.tables._rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
-from pabal.tables._rows.inference import USUAL_DIGITS, type_of, widened, widened_columns
-from pabal.tables._rows.json_values import NUMBER, from_json, to_json, to_text
-from pabal.tables._rows.type_names import is_real
 
 MAX_DEPTH = 48  # Arrow allows 64.
 _MANY_FIELDS = 200

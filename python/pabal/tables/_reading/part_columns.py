@@ -13,6 +13,28 @@ from typing import Any, Literal
 
 from pabal._base.notices import warn
 from pabal._client.serializing.object_contents import as_data
+from pabal._rows.arrow_types import pa, pc
+from pabal._rows.changes import Headers
+from pabal._rows.column_types import (
+    BOOLEAN,
+    BYTES,
+    INTEGER,
+    NULL,
+    REAL,
+    TEXT,
+    VARIANT,
+    Columns,
+    Field,
+    Kind,
+    Type,
+    structure_of,
+)
+from pabal._rows.inference import MOST_DIGITS, type_of, widened, widened_columns
+from pabal._rows.json_values import to_json
+from pabal._rows.layout import COLUMNS, IS_TEXT
+from pabal._rows.protobuf_types import message_fields, message_type
+from pabal._rows.registry_formats import SCHEMA_IDS, Part
+from pabal._rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.tables._core_columns import read_json
 from pabal.tables._reading.declarations import (
     Lookalike,
@@ -28,28 +50,6 @@ from pabal.tables._reading.declarations import (
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.json_columns import JsonColumns, json_object, mask_of
 from pabal.tables._reading.schema_texts import AvroTexts, Texts, protobuf_texts
-from pabal.tables._rows.arrow_types import pa, pc
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.column_types import (
-    BOOLEAN,
-    BYTES,
-    INTEGER,
-    NULL,
-    REAL,
-    TEXT,
-    VARIANT,
-    Columns,
-    Field,
-    Kind,
-    Type,
-    structure_of,
-)
-from pabal.tables._rows.inference import MOST_DIGITS, type_of, widened, widened_columns
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.layout import COLUMNS, IS_TEXT
-from pabal.tables._rows.protobuf_types import message_fields, message_type
-from pabal.tables._rows.registry_formats import SCHEMA_IDS, Part
-from pabal.tables._rows.unwrapping import SCHEMA_START, with_declared_columns
 
 # How keys or values are read: as one column, as JSON objects, or by a schema or deserializer.
 Form = Literal["plain", "objects", "deserialized"]

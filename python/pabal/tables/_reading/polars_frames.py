@@ -8,8 +8,8 @@ from typing import Any
 
 from pabal._base.libraries import library
 from pabal._base.notices import warn
-from pabal.tables._rows.arrow_types import arrow_type, field_type
-from pabal.tables._rows.column_types import Type
+from pabal._rows.arrow_types import arrow_type, field_type
+from pabal._rows.column_types import Type
 
 _ODD_ZONE = re.compile(r"[+-]\d\d:(?!00)\d\d")  # Polars names only offsets of whole hours.
 

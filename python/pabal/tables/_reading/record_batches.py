@@ -7,8 +7,8 @@ from operator import attrgetter
 from typing import Any
 
 from pabal._protocol.records import Record
+from pabal._rows.arrow_types import pa, pc
 from pabal.tables._row import Row
-from pabal.tables._rows.arrow_types import pa, pc
 
 _BYTES = pa.large_binary()
 _SCHEMA = pa.schema(

@@ -28,6 +28,7 @@ from pabal._client.requests import Client, topics
 from pabal._core import OffsetSet, RecordList, list_of_rows
 from pabal._protocol.positions import ALL_TIMES, bounds, times_between
 from pabal._protocol.records import ArrowBatch, Record
+from pabal._rows.unwrapping import Unwrapper
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.tables._options import Condition, ReadOptions, check_options
 from pabal.tables._reading.bookmarks import Bookmark, checked_offsets
@@ -36,7 +37,6 @@ from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.newest import current_offsets, newest_records, refuse_marked
 from pabal.tables._reading.unchanged_values import History, UnchangedValues
 from pabal.tables._row import Row
-from pabal.tables._rows.unwrapping import Unwrapper
 from pabal.tables._search import language
 from pabal.tables._search.filtering import Sieve, fields_in
 from pabal.tables._search.merging import Merge, Room

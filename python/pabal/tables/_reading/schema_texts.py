@@ -9,16 +9,16 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from pabal._core import AvroJson, ProtobufReader
+from pabal._rows.arrow_types import pa, pc
+from pabal._rows.avro_defaults import AvroDefaults
+from pabal._rows.avro_plan import AvroPlan, Defaults
+from pabal._rows.column_types import VARIANT, Type, structure_of
+from pabal._rows.protobuf_types import message_reader, message_type
+from pabal._rows.registry_formats import Part, frame_in
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.registry._schemas.avro_bytes import is_bytes
 from pabal.registry._schemas.serializers import indexes_of
 from pabal.tables._reading.decoding import RowDecoder
-from pabal.tables._rows.arrow_types import pa, pc
-from pabal.tables._rows.avro_defaults import AvroDefaults
-from pabal.tables._rows.avro_plan import AvroPlan, Defaults
-from pabal.tables._rows.column_types import VARIANT, Type, structure_of
-from pabal.tables._rows.protobuf_types import message_reader, message_type
-from pabal.tables._rows.registry_formats import Part, frame_in
 
 
 class Texts(NamedTuple):

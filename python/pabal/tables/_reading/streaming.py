@@ -13,11 +13,11 @@ from typing import Any
 
 from pabal._base.libraries import library
 from pabal._base.notices import warn
+from pabal._rows.arrow_types import pa
 from pabal.tables._reading.examples import examples_of, is_fixed
 from pabal.tables._reading.frame_reading import FrameReader
 from pabal.tables._reading.polars_filter import precondition
 from pabal.tables._reading.scan import Scan
-from pabal.tables._rows.arrow_types import pa
 
 _FEW_RECORDS = 50_000  # Reading so many costs little more than finding examples.
 _MIXED = " (text: some have another type)"

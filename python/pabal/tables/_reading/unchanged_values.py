@@ -15,14 +15,14 @@ from pabal._base.libraries import library
 from pabal._base.plurals import counted
 from pabal._core import OffsetSet, RecordList
 from pabal._protocol.records import Record
+from pabal._rows.avro import field_name
+from pabal._rows.changes import UNCHANGED, Message, names_in, with_headers
+from pabal._rows.decoding import decode
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.registry_formats import framed
+from pabal._rows.translation import Translator
+from pabal._rows.unwrapping import replaced
 from pabal.registry._client import RegistryClient
-from pabal.tables._rows.avro import field_name
-from pabal.tables._rows.changes import UNCHANGED, Message, names_in, with_headers
-from pabal.tables._rows.decoding import decode
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.registry_formats import framed
-from pabal.tables._rows.translation import Translator
-from pabal.tables._rows.unwrapping import replaced
 
 History = tuple[int, list[int]]  # A partition, and the offsets that hold the values of one row.
 

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from pabal import _core
 from pabal._protocol.records import Record
-from pabal.tables._rows.column_types import NULL, TEXT, Field, Type, structure_of
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.layout import DESCRIBING, Layout, layout_of
-from pabal.tables._rows.protobuf_types import message_type
-from pabal.tables._rows.registry_formats import SCHEMA_IDS, Decoder, framed
+from pabal._rows.column_types import NULL, TEXT, Field, Type, structure_of
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.layout import DESCRIBING, Layout, layout_of
+from pabal._rows.protobuf_types import message_type
+from pabal._rows.registry_formats import SCHEMA_IDS, Decoder, framed
 from pabal.tables._search.decoding import RecordDecoder
 from pabal.tables._search.terms import VALUE, FilterError, Term, parsed, walk
 
@@ -66,7 +66,7 @@ class Declarations:
             fields = from_json(decoded.json)
             names = fields if isinstance(fields, dict) else ()
             return structure_of(dict.fromkeys(names, NULL)), None, 0
-        from pabal.tables._rows.avro_defaults import AvroDefaults
+        from pabal._rows.avro_defaults import AvroDefaults
 
         schema_id, data, prefix_bytes = frame
         plan = AvroDefaults(decoder.registry, self._subject, self._read).plan(schema_id)

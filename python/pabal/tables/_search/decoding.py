@@ -7,9 +7,9 @@ from typing import Protocol
 from pabal._protocol.data_files import internal_records
 from pabal._protocol.data_files.batches import StoredRecord
 from pabal._protocol.record_codec import Malformed
+from pabal._rows.json_values import to_json
+from pabal._rows.registry_formats import Decoded, Decoder, Encoded, Part, framed
 from pabal.registry._client import RegistryClient
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.registry_formats import Decoded, Decoder, Encoded, Part, framed
 
 __all__ = ["Decoded", "Decoder", "Encoded", "Part", "RecordDecoder", "decoder_for", "framed"]
 

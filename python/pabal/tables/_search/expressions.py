@@ -7,8 +7,8 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 from pabal import _core
+from pabal._rows.column_types import hidden
 from pabal.tables._expressions.expr import Expr, Tree, tree_of
-from pabal.tables._rows.column_types import hidden
 from pabal.tables._search import terms
 from pabal.tables._search.terms import VALUE, FilterError, Term, call, constant
 

@@ -95,7 +95,7 @@ class Sieve:
         terms = list(walk(condition))
         self._words = [term for term in terms if isinstance(term, Word)]
         self._optional = {one._arguments[0]._value for one in terms if one._function == "is_null"}
-        from pabal.tables._rows.registry_formats import PARTS  # They load the formats.
+        from pabal._rows.registry_formats import PARTS  # They load the formats.
         from pabal.tables._search.declarations import HEADERS, Declarations
         from pabal.tables._search.decoding import decoder_for
         from pabal.tables._search.part_view import PartView
@@ -281,7 +281,7 @@ class Sieve:
         ]
 
     def _unseen_notes(self) -> list[str]:
-        from pabal.tables._rows.decoding import is_envelope  # It loads the formats.
+        from pabal._rows.decoding import is_envelope  # It loads the formats.
 
         notes = []
         for kind, name, others in self._unseen():

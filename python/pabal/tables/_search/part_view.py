@@ -7,9 +7,9 @@ from contextlib import suppress
 from pabal._client.serializing.object_contents import as_data
 from pabal._client.serializing.serializers import FORMATS, Deserializer
 from pabal._protocol.records import Record
-from pabal.tables._rows.json_values import from_json, to_json
-from pabal.tables._rows.protobuf_types import message_fields
-from pabal.tables._rows.unwrapping import SCHEMA_START, with_declared_columns
+from pabal._rows.json_values import from_json, to_json
+from pabal._rows.protobuf_types import message_fields
+from pabal._rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.tables._search.decoding import Part, RecordDecoder
 from pabal.tables._search.field_paths import completed, overlaid, paths_into
 from pabal.tables._search.terms import Term

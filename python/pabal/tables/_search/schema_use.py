@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Any
 from uuid import UUID
 
+from pabal._rows.registry_formats import framed
 from pabal.errors import PabalError
-from pabal.tables._rows.registry_formats import framed
 from pabal.tables._search.topic_search import newest
 
 __all__ = ["names_a_schema"]

@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
-from pabal.tables._rows.column_types import REAL, Type
-from pabal.tables._rows.json_values import to_text
+from pabal._rows.column_types import REAL, Type
+from pabal._rows.json_values import to_text
 
 _SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
 

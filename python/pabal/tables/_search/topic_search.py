@@ -169,7 +169,7 @@ class Search:
 
             self._sieve = KeySieve(key, condition, registry, self._topic)
         if flag(unwrap, "unwrap"):
-            from pabal.tables._rows.unwrapping import Unwrapper  # It loads the formats.
+            from pabal._rows.unwrapping import Unwrapper  # It loads the formats.
 
             unwrapper = Unwrapper(registry, note=self._sieve.note_failure)
             self._sieve.rewrite(unwrapper, returns_stored=True)

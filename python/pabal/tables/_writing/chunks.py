@@ -20,11 +20,11 @@ from pabal._client.serializing.serializers import Format, Serializer, serialized
 from pabal._core import RowRecords
 from pabal._protocol.positions import parse_time
 from pabal._protocol.records import Record
+from pabal._rows.changes import Headers
+from pabal._rows.layout import TYPES
+from pabal._rows.registry_formats import Part
+from pabal._rows.topic_spelling import Spelling
 from pabal.tables._row import Row
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.layout import TYPES
-from pabal.tables._rows.registry_formats import Part
-from pabal.tables._rows.topic_spelling import Spelling
 from pabal.tables._writing.copied_headers import copied_headers
 from pabal.tables._writing.copied_parts import kept_parts
 from pabal.tables._writing.encoding import encoded, types_header

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from pabal._protocol.records import Record
+from pabal._rows.changes import Headers
+from pabal._rows.registry_formats import PARTS, SCHEMA_IDS, Part, framed
 from pabal.tables._reading.decoding import Original
 from pabal.tables._row import Row
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.registry_formats import PARTS, SCHEMA_IDS, Part, framed
 from pabal.tables._writing.topic_schemas import Registry, TopicSchemas
 
 __all__ = ["kept_parts"]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from pabal._rows.changes import Headers
+from pabal._rows.inference import shows_type, type_of
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.layout import IS_TEXT, Layout
 from pabal.tables._reading.decoding import parsed
-from pabal.tables._rows.changes import Headers
-from pabal.tables._rows.inference import shows_type, type_of
-from pabal.tables._rows.json_values import to_json, to_text
-from pabal.tables._rows.layout import IS_TEXT, Layout
 
 __all__ = ["encoded", "types_header"]
 

@@ -6,9 +6,9 @@ from contextlib import suppress
 from typing import Any
 
 from pabal._client.serializing.key_bytes import key_bytes
+from pabal._rows.arrow_types import column_type, pa
+from pabal._rows.column_types import TEXT
 from pabal.tables._core_columns import write_json
-from pabal.tables._rows.arrow_types import column_type, pa
-from pabal.tables._rows.column_types import TEXT
 from pabal.tables._writing.chunks import Recipe
 
 

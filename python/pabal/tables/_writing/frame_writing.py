@@ -12,16 +12,16 @@ from typing import Any
 from pabal import _core
 from pabal._base.libraries import library
 from pabal._client.serializing.key_bytes import key_bytes
+from pabal._rows.arrow_types import column_type, pa, pc
+from pabal._rows.column_types import BYTES, REAL, Columns, Field
+from pabal._rows.frames import library_of
+from pabal._rows.inference import PLAIN
+from pabal._rows.json_values import to_json
+from pabal._rows.layout import PANDAS, Layout
+from pabal._rows.pandas_columns import python_values
 from pabal.tables._core_columns import write_json
 from pabal.tables._frame_marks import marked
 from pabal.tables._row import Row
-from pabal.tables._rows.arrow_types import column_type, pa, pc
-from pabal.tables._rows.column_types import BYTES, REAL, Columns, Field
-from pabal.tables._rows.frames import library_of
-from pabal.tables._rows.inference import PLAIN
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.layout import PANDAS, Layout
-from pabal.tables._rows.pandas_columns import python_values
 from pabal.tables._writing.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
 from pabal.tables._writing.frame_keys import key_column
 from pabal.tables._writing.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas

@@ -14,9 +14,9 @@ from pabal._client.serializing.json_writing import ExactNumber
 from pabal._client.settings import PartitionerName
 from pabal._protocol.descriptions import TopicDescription
 from pabal._protocol.records import Record
+from pabal._rows.json_values import from_json
+from pabal._rows.topic_spelling import Spelling, spelling_in
 from pabal.errors import TopicAuthorizationFailedError
-from pabal.tables._rows.json_values import from_json
-from pabal.tables._rows.topic_spelling import Spelling, spelling_in
 
 _SAMPLE_COUNT = 200
 _SAMPLE_BYTES = 1 << 20

@@ -9,9 +9,9 @@ from uuid import UUID
 
 from pabal._base.libraries import library
 from pabal._client.serializing.frame_values import is_missing, python_value
-from pabal.tables._rows.arrow_types import pa
-from pabal.tables._rows.json_values import to_json
-from pabal.tables._rows.pandas_columns import NULLABLE_DTYPES, series_of
+from pabal._rows.arrow_types import pa
+from pabal._rows.json_values import to_json
+from pabal._rows.pandas_columns import NULLABLE_DTYPES, series_of
 
 MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
 _CHECKED_AT_ONCE = 128  # So few lists are freed before the garbage collector has to look at them.

@@ -6,8 +6,8 @@ from copy import copy
 from functools import reduce
 from typing import Any
 
+from pabal._rows.arrow_types import pa, pc
 from pabal.tables._row import METADATA
-from pabal.tables._rows.arrow_types import pa, pc
 from pabal.tables._writing.chunks import Recipe
 from pabal.tables._writing.exports import has_metadata
 

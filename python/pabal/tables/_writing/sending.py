@@ -14,8 +14,8 @@ from pabal import _core
 from pabal._base.plurals import counted
 from pabal._client.producing.producer import BulkDelivery, Producer, core_of, partitions_of, traced
 from pabal._host import ending
+from pabal._rows.changes import Headers
 from pabal.errors import KafkaError, error_class
-from pabal.tables._rows.changes import Headers
 from pabal.tables._writing.chunks import CHUNK_ROWS, Chunk
 
 # How the core names a record, by its index in one call.

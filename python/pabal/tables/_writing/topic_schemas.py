@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from pabal._client.serializing.serializers import Serializer
+from pabal._rows.registry_formats import PARTS, Part, has_schema_id
 from pabal.registry._client import (
     RegistryClient,
     RegistryError,
@@ -18,7 +19,6 @@ from pabal.registry._client import (
     urls_of,
 )
 from pabal.tables._reading.decoding import parsed
-from pabal.tables._rows.registry_formats import PARTS, Part, has_schema_id
 from pabal.tables._search.schema_use import names_a_schema
 
 if TYPE_CHECKING:

@@ -15,10 +15,10 @@ from pabal._base.plurals import counted
 from pabal._client.serializing.frame_values import column_items
 from pabal._client.settings import Partitioner
 from pabal._protocol.descriptions import TopicDescription
-from pabal.tables._rows.column_types import NULL
-from pabal.tables._rows.frames import library_of
-from pabal.tables._rows.layout import KEY, KEY_COLUMNS, Layout
-from pabal.tables._rows.registry_formats import SCHEMA_IDS
+from pabal._rows.column_types import NULL
+from pabal._rows.frames import library_of
+from pabal._rows.layout import KEY, KEY_COLUMNS, Layout
+from pabal._rows.registry_formats import SCHEMA_IDS
 from pabal.tables._writing.chunks import (
     Chunk,
     Recipe,

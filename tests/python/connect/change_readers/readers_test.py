@@ -16,8 +16,8 @@ import pytest
 import pabal
 from pabal._base.notices import log_once
 from pabal._console.page_request import address
+from pabal._rows.unwrapping import Unwrapper
 from pabal.explore import advise
-from pabal.tables._rows.unwrapping import Unwrapper
 from python.connect.change_readers import capture
 from python.connect.change_readers.capture import MODES, Orders
 from python.connect.samples import QUICK_BROKERS

@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from pabal._console.readings.query import Query
-from pabal.tables._rows.decoding import UNAVAILABLE, decode
+from pabal._rows.decoding import UNAVAILABLE, decode
 
 MICROSECONDS = 1772359200123456
 ISO_TIMES = [

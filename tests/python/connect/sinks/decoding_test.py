@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from pabal.tables._rows.decoding import decode
+from pabal._rows.decoding import decode
 from python.connect.sinks.targets import Row, debezium
 
 DECIMAL = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal"}

@@ -10,7 +10,7 @@ import pytest
 
 from pabal.schemas import AvroSerializer
 from python.registry.schemas.frame_serializers_test import record
-from python.tables.rows.avro_plan_test import random_value
+from python.rows.avro_plan_test import random_value
 from support.seed import SEED
 
 

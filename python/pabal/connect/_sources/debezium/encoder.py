@@ -31,9 +31,9 @@ from pabal.connect._sources.rows import (
     keys_and_values,
     legal_topic,
 )
-from pabal.tables._rows.announced_columns import Announcement
-from pabal.tables._rows.changes import DEBEZIUM_VERSION
-from pabal.tables._rows.connect_json import fields_of, type_of
+from pabal._rows.announced_columns import Announcement
+from pabal._rows.changes import DEBEZIUM_VERSION
+from pabal._rows.connect_json import fields_of, type_of
 
 _json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 # The fields of `source` that differ between the databases.

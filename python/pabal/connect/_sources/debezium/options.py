@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from pabal.connect._api import ConfigError
 from pabal.connect._config.kafka_config import KafkaConnectConfig, comma_separated
-from pabal.tables._rows.avro import escaped
+from pabal._rows.avro import escaped
 
 # The fields of an envelope's `source`, with their types. Each database has some of them.
 SOURCE_FIELDS = {

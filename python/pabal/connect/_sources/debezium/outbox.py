@@ -11,7 +11,7 @@ from pabal.connect._api import ConfigError
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sources.debezium.options import take_route
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._rows.json_values import to_json
+from pabal._rows.json_values import to_json
 
 _DEFAULT_ROUTE = {"regex": "(?<routedByValue>.*)", "replacement": "outbox.event.${routedByValue}"}
 _SCALARS = {str: "string", int: "int64", float: "double", bool: "boolean"}

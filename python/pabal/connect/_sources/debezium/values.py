@@ -13,7 +13,7 @@ from typing import Any
 from pabal._base.notices import log_once
 from pabal.connect._sources.debezium.options import Options
 from pabal.connect._sources.rows import Column, ToJson, array_of, base64_json, to_json
-from pabal.tables._rows.integer_encodings import day_count, decimal_bytes, microsecond_count
+from pabal._rows.integer_encodings import day_count, decimal_bytes, microsecond_count
 
 Schema = dict[str, Any]
 

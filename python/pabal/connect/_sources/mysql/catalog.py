@@ -9,7 +9,7 @@ from pabal.connect._drivers import quoted
 from pabal.connect._drivers.mysql import pymysql
 from pabal.connect._sources.mysql.connection import Connection, error_code
 from pabal.connect._sources.rows import Column, Table, in_key_order
-from pabal.tables._rows.announced_columns import Collation
+from pabal._rows.announced_columns import Collation
 
 Name = tuple[str, str]  # Of a database and a table.
 

@@ -45,7 +45,7 @@ from pabal.connect._sources.rows import (
     Transaction,
     topic_name,
 )
-from pabal.tables._rows import changes
+from pabal._rows import changes
 
 _RELEASE_TIMEOUT = 2.0  # Seconds for the server to notice that a slot's last reader has left.
 _INVALIDATIONS = {

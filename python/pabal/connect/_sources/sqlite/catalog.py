@@ -8,9 +8,9 @@ from contextlib import closing
 from dataclasses import dataclass
 from itertools import pairwise
 
+from pabal._rows.announced_columns import Collation
 from pabal.connect._drivers import quoted
 from pabal.connect._drivers.sqlite import affinity
-from pabal.tables._rows.announced_columns import Collation
 
 _TOKEN = re.compile(
     r"""--[^\n]*|/\*.*?(?:\*/|$)|x?(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^]]*]"""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 
+from pabal._rows import changes
+from pabal._rows.json_values import to_json
 from pabal.connect._sources.rows import HeaderList, Message, signature
 from pabal.connect._sources.sqlite.change_log import Change, Layout
-from pabal.tables._rows import changes
-from pabal.tables._rows.json_values import to_json
 
 
 class ChangeEncoder:

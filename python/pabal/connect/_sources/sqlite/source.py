@@ -16,6 +16,8 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pabal._base import real_time
+from pabal._rows import changes
+from pabal._rows.announced_columns import Announcement
 from pabal.connect._api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect._config.kafka_config import suggestion
 from pabal.connect._drivers.paths import refuse_url
@@ -36,8 +38,6 @@ from pabal.connect._sources.sqlite.change_log import (
 )
 from pabal.connect._sources.sqlite.encoder import ChangeEncoder
 from pabal.connect._sources.sqlite.idle_periods import Lulls
-from pabal.tables._rows import changes
-from pabal.tables._rows.announced_columns import Announcement
 
 ChangeOffset = dict[str, Any]
 
