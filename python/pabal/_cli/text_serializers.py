@@ -11,9 +11,9 @@ from uuid import UUID
 
 from pabal._cli.parser import CommandParser
 from pabal._client.serializing.serializers import FORMATS, Format, Serializer
+from pabal._keys.binary_numbers import number_in
 from pabal._protocol.records import Record
 from pabal.errors import PabalError
-from pabal.tables._search.number_keys import number_in
 
 if TYPE_CHECKING:
     from pabal._rows.registry_formats import Decoder

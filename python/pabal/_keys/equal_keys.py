@@ -14,9 +14,9 @@ from itertools import islice
 from typing import NamedTuple
 
 from pabal import _core
+from pabal._keys.schemas import NO_SCHEMA, KeyHistory, KeySchema
+from pabal._keys.values import KeyValues, Recipe, is_read_by_core, parsed_key
 from pabal._rows.decoding import key_text
-from pabal._rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
-from pabal._rows.keys import KeyValues, Recipe, is_read_by_core, parsed_key
 from pabal._rows.layout import Layout
 
 __all__ = ["NOT_JSON", "EqualKeys", "has_two_spellings", "spelling_of"]

@@ -10,10 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
-from pabal._client.producing.placement import explain
 from pabal._client.settings import PartitionerName
+from pabal._keys.placement import explain
+from pabal._keys.spelling import Spelling, spelling_in
 from pabal._protocol.records import Record
-from pabal._rows.topic_spelling import Spelling, spelling_in
 from pabal.admin._internal_topics.clients import Clients
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pabal._client.producing.partitioners import partitions_for
-from pabal._client.producing.placement import HASHES
 from pabal._client.settings import PartitionerName
+from pabal._keys.placement import HASHES
 
 _MOST_SIZES = 4  # A topic that has grown more often fits too much by chance.
 _MOST_TRIED = 1000  # Earlier numbers of partitions.

@@ -13,12 +13,12 @@ from dataclasses import replace
 from typing import Any
 
 from pabal import _core
+from pabal._keys.schemas import NO_SCHEMA, KeySchema
 from pabal._rows.changes import Headers
 from pabal._rows.column_types import NULL, type_named
 from pabal._rows.decoding import decode, key_text, unwrapped
 from pabal._rows.inference import type_of
 from pabal._rows.json_values import from_json, to_json
-from pabal._rows.key_schemas import NO_SCHEMA, KeySchema
 from pabal._rows.layout import Layout
 
 Recipe = tuple[str, list[tuple[int, str]]]  # See cpp/bindings/streams/key_value.h.

@@ -13,10 +13,10 @@ from pabal._base.display import html_table, percent, text_table
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._client.producing.partitioners import MAX_COUNT, key_partitioner
-from pabal._client.producing.placement import explain
 from pabal._client.requests import Client
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.settings import PartitionerName
+from pabal._keys.placement import explain
 from pabal._partitioning.backlogs import Backlog, backlogs_of, positions_of
 from pabal._partitioning.distribution import spread_of
 from pabal._partitioning.drawn import Drawn, with_fillings

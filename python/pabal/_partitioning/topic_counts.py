@@ -8,9 +8,9 @@ from contextlib import closing, suppress
 from types import SimpleNamespace
 from typing import Any
 
-from pabal._client.producing.placement import explain
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import RegistryUnavailableError
+from pabal._keys.placement import explain
 from pabal._partitioning.key_counts import Origin, Sends, Tally
 from pabal._partitioning.sampling import newest_share, offset_count
 from pabal._protocol.records import Record

@@ -6,8 +6,8 @@ from contextlib import closing
 from typing import Any
 
 from pabal._base.display import percent
-from pabal._client.producing.placement import explain
 from pabal._client.serializing.serializers import SerializationError
+from pabal._keys.placement import explain
 from pabal._partitioning.dataset import Dataset, Live, np
 from pabal._partitioning.sampling import newest_share, offset_count
 from pabal._rows.arrow_types import pa, pc

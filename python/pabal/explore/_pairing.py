@@ -13,8 +13,8 @@ from pabal._base.display import percent
 from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.producing.partitioners import key_partitioner
-from pabal._client.producing.placement import HASHES, explain
 from pabal._client.serializing.key_bytes import key_bytes, key_data
+from pabal._keys.placement import HASHES, explain
 from pabal._partitioning.differences import Differences
 from pabal._partitioning.distribution import Plan, Spread, plan_of, spread_of, with_plan
 from pabal._partitioning.key_counts import key_text

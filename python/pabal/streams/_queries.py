@@ -12,10 +12,10 @@ from pabal import _core
 from pabal._base.arguments import text, whole
 from pabal._client.producing.partitioners import partition_for
 from pabal._client.serializing.key_bytes import key_bytes, key_data
-from pabal.streams._building.stored_keys import as_texts
+from pabal._keys.values import parsed_key
 from pabal._rows.column_types import Field, Schema, Type
-from pabal._rows.keys import parsed_key
 from pabal._rows.row_types import column_type, untyped
+from pabal.streams._building.stored_keys import as_texts
 
 __all__ = ["TableView"]
 

@@ -7,11 +7,11 @@ from itertools import product
 import pyarrow as pa
 import pytest
 
+from pabal._keys.values import is_key
 from pabal._rows.arrow_types import arrow_type, field_type
 from pabal._rows.column_types import NULL, TEXT, type_named
 from pabal._rows.decoding import decode
 from pabal._rows.inference import widened
-from pabal._rows.keys import is_key
 from pabal._rows.layout import Layout, layout_of
 
 INTEGERS = [pa.type_for_alias(f"{sign}int{bits}") for sign in ("", "u") for bits in (8, 16, 32, 64)]

@@ -29,7 +29,7 @@ def change(**row):
 @pytest.mark.parametrize("sort_keys", [False, True])
 @pytest.mark.parametrize("options", [{}, {"key_deserializer": "json"}], ids=["text", "json"])
 def test_the_core_compares_a_wider_key(topic, sort_keys, options, monkeypatch, caplog):
-    monkeypatch.delattr("pabal._rows.keys.KeyValues.of")
+    monkeypatch.delattr("pabal._keys.values.KeyValues.of")
     history = [(1, "int32"), (2, "int32"), (3, "int32"), (1, "int64"), (2, "int64")]
     keys = [key(number, kind, sort_keys=sort_keys) for number, kind in history]
     topic.write([*(change(n=n) for n in range(4)), None], keys=keys)

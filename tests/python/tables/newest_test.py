@@ -89,7 +89,7 @@ def test_a_tombstone_has_the_names_of_the_keys_that_are_spelled_like_it(topic: T
 def test_keys_in_json_and_text_are_compared_in_the_core(
     topic: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delattr("pabal._rows.keys.KeyValues.of")
+    monkeypatch.delattr("pabal._keys.values.KeyValues.of")
     topic.write([{"id": n / 4} for n in range(8)], key="id")
     topic.write(range(3), keys=['{"id": 25e-2}', '{"id":1.0}', '{"id":null}'])
     assert topic.count(latest=True) == 9

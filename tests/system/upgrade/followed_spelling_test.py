@@ -3,7 +3,7 @@
 import json
 
 import pabal
-from pabal._rows.followed_keys import restored_spelling
+from pabal._keys.followed import restored_spelling
 from pabal.streams import col
 
 SAMPLE = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from pabal.tables._search.number_keys import KINDS, forms_of, typed_key
+from pabal._keys.binary_numbers import KINDS, forms_of, typed_key
 
 __all__ = ["SPELLINGS", "bytes_of", "field_of", "has_damaged_name", "headers_of", "lines_of"]
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from pabal._console.markup.elements import Child, Element, tag
+from pabal._keys.binary_numbers import KINDS, number_in
 from pabal._protocol.records import Record
 from pabal.tables._search.decoding import Part, RecordDecoder, framed
-from pabal.tables._search.number_keys import KINDS, number_in
 
 __all__ = ["FORMATS", "MOST_SHOWN", "View", "marked", "view_of", "view_of_bytes"]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pabal._client.producing.placement import Rule
 from pabal._console.markup.elements import Child
 from pabal._console.markup.parts import empty, link, muted, notice
 from pabal._console.markup.tables import Column, table
@@ -11,6 +10,7 @@ from pabal._console.pages.key_parts import Asked
 from pabal._console.readings.key_sample import MOST_BYTES
 from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading, subject
+from pabal._keys.placement import Rule
 from pabal._partitioning.backlogs import TO_THE_END, Backlog, backlogs_of, positions_of
 from pabal.admin._admin import client_of
 from pabal.tables._reading.scan import Scan

@@ -15,10 +15,10 @@ from pabal._console.readings.extents import extent_of
 from pabal._console.readings.key_sample import take_sample
 from pabal._console.readings.key_statistics import Census, Key, census_of
 from pabal._console.watch import Reading, subject
+from pabal._keys.binary_numbers import KINDS, number_in
 from pabal._partitioning.distribution import HOT
 from pabal._protocol.descriptions import TopicDescription
 from pabal.tables._search.decoding import decoder_for
-from pabal.tables._search.number_keys import KINDS, number_in
 
 __all__ = ["SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
 

@@ -7,9 +7,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pabal._client.producing.placement import HASHES, Placement, Rule, explain, fit
 from pabal._client.settings import PartitionerName
 from pabal._console.readings.key_sample import Sample, Sighting
+from pabal._keys.placement import HASHES, Placement, Rule, explain, fit
 from pabal.tables._search.decoding import Decoded, RecordDecoder
 
 __all__ = ["HASHES", "MOST_KEYS", "Census", "Key", "Placement", "Rule", "census_of", "explain"]

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pabal._console.markup.record_views import FORMATS
+from pabal._keys.binary_numbers import typed_key
 from pabal._protocol.positions import bounds, position_in
 from pabal.tables._search.language import as_filter, parse
-from pabal.tables._search.number_keys import typed_key
 from pabal.tables._search.terms import paths_in
 
 __all__ = ["ORDERS", "Query"]

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal._client.settings import PartitionerName
-from pabal._rows.topic_spelling import Spelling
+from pabal._keys.spelling import Spelling
 from pabal.connect._source_items import Offset, SourceBatch
 
 Item = Offset[Any] | SourceBatch[Any] | None  # None asks for a commit.

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from pabal._keys.equal_keys import EqualKeys, spelling_of
+from pabal._keys.values import row_identity
 from pabal._rows.changes import POSITION, Headers
 from pabal._rows.decoding import DELETED, is_marked_delete
 from pabal._rows.json_values import from_json, to_json
-from pabal._rows.key_spellings import EqualKeys, spelling_of
-from pabal._rows.keys import row_identity
 from pabal._rows.layout import KEY_COLUMNS, ROW_KEY, layout_of
 from pabal.connect._api import ConfigError, RecordOrPlace
 from pabal.connect._sinks.arrow_rows import by_partition, in_groups, pc, with_schema

@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from decimal import Decimal
 
+from pabal._keys.values import parsed_key
 from pabal._rows.changes import Change
 from pabal._rows.json_values import spelled, to_text
-from pabal._rows.keys import parsed_key
 from pabal.connect._sinks.database import Table
 from pabal.connect._sinks.row_changes import Message
 

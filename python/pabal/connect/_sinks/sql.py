@@ -10,7 +10,10 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
+from pabal._keys.schemas import KeySchema
 from pabal._protocol.records import Record, TopicPartition
+from pabal._rows.changes import Change, Row
+from pabal._rows.json_values import to_text
 from pabal.connect._api import ConfigError, Sink
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sinks import evolution, jdbc
@@ -30,9 +33,6 @@ from pabal.connect._sinks.values import (
     gets_base64,
     sorts_as_text,
 )
-from pabal._rows.changes import Change, Row
-from pabal._rows.json_values import to_text
-from pabal._rows.key_schemas import KeySchema
 
 _INTEGER = re.compile(r"0|-?[1-9][0-9]*")  # Spelled as a database gives it back.
 _OFFSET_COLUMNS = METADATA[:3]

@@ -22,12 +22,12 @@ from typing import Any, ClassVar
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, since_1970
+from pabal._keys.followed import restored_spelling, stored_spelling
+from pabal._keys.spelling import Spelling
 from pabal._rows import changes
 from pabal._rows.announced_columns import Announcement
-from pabal._rows.followed_keys import restored_spelling, stored_spelling
 from pabal._rows.json_values import from_json, to_json
 from pabal._rows.layout import KEY
-from pabal._rows.topic_spelling import Spelling
 from pabal._rows.type_names import widened
 from pabal.connect._api import ConfigError, Offset, Part, SourceBatch, SourceItem, SourceRecord
 from pabal.connect._sources.followed_file import (

@@ -11,11 +11,11 @@ from itertools import islice
 from operator import attrgetter
 
 from pabal._client.producing.partitioners import partitions_for
+from pabal._keys.growth import Growth, growth_in
 from pabal._protocol.records import Record
 from pabal.connect._tasks.backlog import Backlog, Offsets
 from pabal.connect._tasks.batches import Batch
 from pabal.connect._transforms import ConnectRecord
-from pabal.tables._writing.growth import Growth, growth_in
 
 _Record = Record | ConnectRecord
 

@@ -20,14 +20,14 @@ from itertools import islice, takewhile
 from typing import Any
 
 from pabal import _core
+from pabal._keys.equal_keys import NOT_JSON, spelling_of
+from pabal._keys.schemas import NO_SCHEMA, KeyHistory, KeySchema
+from pabal._keys.values import parsed_key
 from pabal._protocol.records import Record, TopicPartition
 from pabal._rows.changes import OPERATION, ROW_KEY, TABLE, Headers
 from pabal._rows.connect_json import has_schema
 from pabal._rows.decoding import is_from_connect, is_from_source, key_text
 from pabal._rows.json_values import from_json
-from pabal._rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
-from pabal._rows.key_spellings import NOT_JSON, spelling_of
-from pabal._rows.keys import parsed_key
 from pabal._rows.layout import KEY_COLUMNS
 from pabal._rows.registry_formats import framed
 from pabal.connect._api import Rejected

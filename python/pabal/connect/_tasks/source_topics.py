@@ -10,8 +10,8 @@ from typing import Literal
 
 from pabal import errors
 from pabal._client.settings import PartitionerName
-from pabal._rows.followed_keys import topic_partitioner, topic_spelling
-from pabal._rows.topic_spelling import Spelling
+from pabal._keys.followed import topic_partitioner, topic_spelling
+from pabal._keys.spelling import Spelling
 from pabal.connect._config.error import ConfigError, TopicRefused
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.snapshot_diff import Comparison

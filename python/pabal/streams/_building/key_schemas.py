@@ -13,10 +13,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pabal import errors
+from pabal._keys.equal_keys import has_two_spellings, spelling_of
 from pabal._protocol.records import Record
 from pabal._rows.changes import POSITION
 from pabal._rows.decoding import key_text
-from pabal._rows.key_spellings import has_two_spellings, spelling_of
 from pabal._rows.layout import KEY_COLUMNS
 from pabal._rows.topic_types import outer_records
 from pabal.registry._schemas.schema_ids import registry_of

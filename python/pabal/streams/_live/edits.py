@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from pabal import _core
+from pabal._keys.spelling import Spelling
 from pabal._rows import changes
-from pabal._rows.topic_spelling import Spelling
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.streams._building.changes import StateChange
 from pabal.streams._building.digests import Outline

@@ -7,8 +7,8 @@ from typing import Any
 
 from pabal import _core
 from pabal._client.producing.partitioners import key_partitioner
-from pabal._rows.followed_keys import topic_partitioner, topic_spelling
-from pabal._rows.topic_spelling import Spelling
+from pabal._keys.followed import topic_partitioner, topic_spelling
+from pabal._keys.spelling import Spelling
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.stateless import key_serializer_call
 from pabal.streams._live.clients import Clients

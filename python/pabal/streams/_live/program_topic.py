@@ -17,15 +17,15 @@ from contextlib import closing
 from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal.errors import PabalError
+from pabal._keys.followed import restored_spelling, stored_spelling
+from pabal._keys.spelling import Spelling
+from pabal._rows.arrow_names import spelling_of, type_spelled
 from pabal.admin._internal_topics.table import Table
 from pabal.admin._links.commit_log import LISTED, kind_of
-from pabal._rows.arrow_names import spelling_of, type_spelled
+from pabal.errors import PabalError
 from pabal.streams._building.changes import FieldHistory, StoreDescription
-from pabal.streams._live.clients import Clients
 from pabal.streams._building.sources import Inferred
-from pabal._rows.followed_keys import restored_spelling, stored_spelling
-from pabal._rows.topic_spelling import Spelling
+from pabal.streams._live.clients import Clients
 
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}

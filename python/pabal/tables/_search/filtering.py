@@ -14,10 +14,10 @@ from pabal._client.serializing.serializers import (
     RegistryUnavailableError,
     SerializationError,
 )
+from pabal._keys.binary_numbers import number_in
 from pabal._protocol.records import Record
 from pabal.tables._search.field_paths import paths_into
 from pabal.tables._search.misspellings import meant_name
-from pabal.tables._search.number_keys import number_in
 from pabal.tables._search.terms import VALUE, FilterError, LateFieldError, Term, Word, walk
 
 if TYPE_CHECKING:

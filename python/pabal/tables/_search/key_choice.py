@@ -13,16 +13,16 @@ from pabal._client.serializing.key_bytes import key_bytes, key_data
 from pabal._client.serializing.object_contents import as_data
 from pabal._client.serializing.serializers import Deserializer
 from pabal._core import RecordList
+from pabal._keys.binary_numbers import forms_of
+from pabal._keys.values import is_key, parsed_key
 from pabal._protocol.records import Record
 from pabal._rows.decoding import decode, key_text
 from pabal._rows.json_values import NUMBER
-from pabal._rows.keys import is_key, parsed_key
 from pabal._rows.protobuf_types import message_fields
 from pabal._rows.registry_formats import SCHEMA_IDS, Part
 from pabal.registry._client import RegistryClient, RegistryUnavailableError
 from pabal.tables._search.declarations import layout_if_valid
 from pabal.tables._search.filtering import Findings, Sieve, condition_of
-from pabal.tables._search.number_keys import forms_of
 from pabal.tables._search.terms import KEY, Term, all_of, any_of, call, constant
 
 if TYPE_CHECKING:

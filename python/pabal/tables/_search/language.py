@@ -14,9 +14,9 @@ from itertools import pairwise
 
 from pabal._base.arguments import timestamp
 from pabal._base.display import printable
+from pabal._keys.binary_numbers import forms_of, number_in
 from pabal._protocol.positions import parse_time
 from pabal.tables._search import terms
-from pabal.tables._search.number_keys import forms_of, number_in
 from pabal.tables._search.terms import KEY, NULL, VALUE, FilterError, Term, Word, call, constant
 
 MOST_CHARACTERS = 4096

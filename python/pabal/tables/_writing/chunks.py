@@ -18,12 +18,12 @@ from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.object_contents import as_data, content_of
 from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
 from pabal._core import RowRecords
+from pabal._keys.spelling import Spelling
 from pabal._protocol.positions import parse_time
 from pabal._protocol.records import Record
 from pabal._rows.changes import Headers
 from pabal._rows.layout import TYPES
 from pabal._rows.registry_formats import Part
-from pabal._rows.topic_spelling import Spelling
 from pabal.tables._row import Row
 from pabal.tables._writing.copied_headers import copied_headers
 from pabal.tables._writing.copied_parts import kept_parts

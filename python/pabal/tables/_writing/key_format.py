@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 from pabal._base.arguments import LOG_END
 from pabal._client import requests
-from pabal._client.producing.placement import explain
 from pabal._client.requests import Client
 from pabal._client.serializing.json_writing import ExactNumber
 from pabal._client.settings import PartitionerName
+from pabal._keys.placement import explain
+from pabal._keys.spelling import Spelling, spelling_in
 from pabal._protocol.descriptions import TopicDescription
 from pabal._protocol.records import Record
 from pabal._rows.json_values import from_json
-from pabal._rows.topic_spelling import Spelling, spelling_in
 from pabal.errors import TopicAuthorizationFailedError
 
 _SAMPLE_COUNT = 200
