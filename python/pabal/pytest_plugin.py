@@ -184,6 +184,7 @@ class LinkedClusters(NamedTuple):
 
 
 _CLUSTERS = pytest.StashKey["list[Cluster]"]()
+_SHELL_VARIABLES = pytest.StashKey["dict[str, str]"]()  # Those of the shell's own cluster.
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 _EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
 _SEARCH = "pabal-fault-search"  # The name of the plugin `FaultSearch`.
@@ -294,7 +295,9 @@ def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) 
     sys.meta_path.insert(0, finder := _PlainImports())
     early_config.add_cleanup(finder.remove)
     from pabal._testing.options import parse_like_kafka, starts_early
+    from pabal.cluster._environment import cluster_variables
 
+    early_config.stash.setdefault(_SHELL_VARIABLES, cluster_variables())
     with suppress(pytest.UsageError):  # It is reported with the mistakes in other options.
         parse_like_kafka(early_config)
     _LikeKafkaFlag.close_in(args)
@@ -329,6 +332,17 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(UnfinishedSends(), "pabal-unfinished-sends")
     search = FaultSearch(_shared(config))
     config.pluginmanager.register(search, _SEARCH)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_configure_node(node: Any) -> None:
+    """Tell a worker of pytest-xdist what came from the shell: it inherits a conftest.py's too."""
+    node.workerinput["pabal_shell_variables"] = node.config.stash[_SHELL_VARIABLES]
+
+
+def _shell_variables(config: pytest.Config) -> dict[str, str]:
+    given: dict[str, dict[str, str]] = getattr(config, "workerinput", {})
+    return given.get("pabal_shell_variables", config.stash[_SHELL_VARIABLES])
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -556,7 +570,8 @@ def pabal_application(
     wider = _shared(request.config).applications if has_wider else None
     has_registry = "pabal_registry" in request.fixturenames
     url = request.getfixturevalue("pabal_registry").url if has_registry else None
-    applications = Applications(pabal_cluster, wider, registry_url=url)
+    shell = _shell_variables(request.config)
+    applications = Applications(pabal_cluster, wider, registry_url=url, shell_variables=shell)
     if "pabal_application" not in request.node.fixturenames:
         # The hooks look there, and pytest leaves out what getfixturevalue returns.
         request.node.funcargs["pabal_application"] = applications
@@ -574,8 +589,9 @@ def pabal_application_factory(
     """
     from pabal._testing.applications import Applications
 
-    shared = _shared(request.config)
-    applications = shared.applications = Applications(pabal_cluster, is_of_test=False)
+    shared, shell = _shared(request.config), _shell_variables(request.config)
+    applications = Applications(pabal_cluster, is_of_test=False, shell_variables=shell)
+    shared.applications = applications
     yield applications
     shared.applications = None
     applications.close()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from argparse import REMAINDER, Namespace
 from contextlib import ExitStack
@@ -20,6 +19,7 @@ from pabal._cli.fault_socket import VARIABLE, serving_faults
 from pabal._cli.foreground import NotStarted, run_in_foreground
 from pabal._cli.parser import CommandParser, broker_count, port, settings_in
 from pabal.cluster._cluster import Cluster, parts_of
+from pabal.cluster._environment import cluster_variables, environment_without
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]
@@ -78,7 +78,8 @@ def _run(options: Namespace) -> int:
         if options.registry or options.registry_port is not None:
             registry_url = cluster.registry(port=options.registry_port or 0).url
         settings = cluster.client_settings(next(iter(passwords), None), "librdkafka")
-        environment = os.environ | variables_for(options, settings, registry_url)
+        environment = environment_without(cluster_variables())
+        environment |= variables_for(options, settings, registry_url)
         if options.faults:
             environment[VARIABLE] = stack.enter_context(serving_faults(parts_of(cluster)))
         try:

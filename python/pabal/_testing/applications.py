@@ -20,7 +20,7 @@ from pabal._host import watchdog
 from pabal._testing.function_call import command_for
 from pabal._testing.interruption import interrupting
 from pabal.cluster._cluster import Cluster, parts_of
-from pabal.cluster._environment import usual_variables
+from pabal.cluster._environment import environment_without, usual_variables
 from pabal.cluster._faults.application import CLOSING_SECONDS, Application, supervisor_of
 from pabal.cluster._faults.instance import Program
 from pabal.cluster._faults.scenarios import Children
@@ -68,7 +68,9 @@ class Applications:
         *,
         is_of_test: bool = True,
         registry_url: str | None = None,
+        shell_variables: Mapping[str, str] = frozendict(),
     ) -> None:
+        self._shell_variables = shell_variables
         self._registry_url = registry_url
         self._is_of_test = is_of_test
         self._cluster = cluster
@@ -125,7 +127,8 @@ class Applications:
             Further words of the command, or the arguments of the function.
         env : dict, optional
             Variables besides those of this process, ``KAFKA_BOOTSTRAP_SERVERS`` and, in a test
-            with ``pabal_registry``, ``SCHEMA_REGISTRY_URL``.
+            with ``pabal_registry``, ``SCHEMA_REGISTRY_URL``. The address, login and registry of a
+            cluster in the shell that has started pytest are not passed on.
         cwd : path, optional
             Its working directory.
         cluster : pabal.Cluster, optional
@@ -162,7 +165,7 @@ class Applications:
             name = shlex.join(command)
         settings = parts.logins.client_settings(user, "librdkafka")
         found = usual_variables(settings, self._registry_url if cluster is None else None)
-        environment = {**os.environ, "PYTHONUNBUFFERED": "1", **found}
+        environment = environment_without(self._shell_variables) | {"PYTHONUNBUFFERED": "1"} | found
         environment |= {key: _word(value, f"env[{key!r}]") for key, value in (env or {}).items()}
         launch = Program(
             name, command, environment, Path(cwd or ".").absolute(), files.with_suffix(".log")

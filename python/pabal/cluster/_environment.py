@@ -2,14 +2,35 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Mapping
 
-__all__ = ["REGISTRY_PLACEHOLDER", "chosen_variables", "usual_variables"]
+__all__ = [
+    "REGISTRY_PLACEHOLDER",
+    "chosen_variables",
+    "cluster_variables",
+    "environment_without",
+    "usual_variables",
+]
 
 REGISTRY_PLACEHOLDER = "{registry_url}"
 _NAME = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
 _PLACEHOLDER = re.compile(r"\{([\w.]+)\}")  # Other braces stay, such as those of JSON.
+_OF_CLUSTER = re.compile(
+    r"(KAFKA|PABAL)_(BOOTSTRAP|BROKER|SECURITY|SASL|SSL|USERNAME|PASSWORD|FAULT_SOCKET)"
+    r"|(KAFKA_)?SCHEMA_REGISTRY_"
+)
+
+
+def cluster_variables() -> dict[str, str]:
+    """Return the variables of this process that have a cluster's address, login or registry."""
+    return {name: value for name, value in os.environ.items() if _OF_CLUSTER.match(name)}
+
+
+def environment_without(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment of this process without those variables that still have this value."""
+    return {name: value for name, value in os.environ.items() if variables.get(name) != value}
 
 
 def usual_variables(settings: Mapping[str, str], registry_url: str | None = None) -> dict[str, str]:
