@@ -1,8 +1,10 @@
 """Checks that stored dead letters of format 2 are sent back, except for those with a receipt.
 
-``python tests/system/upgrade/dead_letters_test.py`` wrote the archive, with ``PYTHONPATH=tests``.
+``python tests/system/upgrade/dead_letters_test.py NAME`` wrote each archive, with
+``PYTHONPATH=tests``: one with the first build of that format, and one with the wheel of 0.8.0.
 """
 
+import sys
 import tempfile
 from pathlib import Path
 from unittest import mock
@@ -23,13 +25,14 @@ def serve(cluster):
 def compute(cluster):
     shop = cluster.streams("shop", application_server="off", state_dir="/tmp/pabal-sample")
     shop.stream("shop.orders", int).to("bills")
-    shop.run(until="end")
+    with pytest.raises(pabal.streams.FailedRecordError):
+        shop.run(until="end")
 
 
 WRITERS = {"billing": serve, "shop": compute}
 
 
-def write(directory):
+def write(directory, archive):
     """Each writer has a letter that was sent back and has failed again, and a further one."""
     with pabal.Cluster(data_dir=directory, config=SIZES) as cluster:
         for name, handle in WRITERS.items():
@@ -39,12 +42,13 @@ def write(directory):
             assert cluster.group(name).redrive() == 1
             orders.write(["mate"], keys=["ann"])
             handle(cluster)
-    pack(directory, FOLDER, "dead_letters")
+    pack(directory, FOLDER, archive)
 
 
+@pytest.mark.parametrize("archive", ["dead_letters", "dead_letters_0.8.0"])
 @pytest.mark.parametrize("name", WRITERS)
-def test_only_the_letters_without_a_receipt_are_sent(tmp_path, name):
-    with pabal.Cluster(data_dir=extract(FOLDER / "dead_letters.tar.xz", tmp_path)) as cluster:
+def test_only_the_letters_without_a_receipt_are_sent(tmp_path, name, archive):
+    with pabal.Cluster(data_dir=extract(FOLDER / f"{archive}.tar.xz", tmp_path)) as cluster:
         orders = cluster.topic(f"{name}.orders")
         assert (cluster.group(name).redrive(), cluster.group(name).redrive()) == (2, 0)
         assert [(row.key, row.value) for row in orders.tail(2)] == [(None, "tea"), ("ann", "mate")]
@@ -55,4 +59,4 @@ if __name__ == "__main__":
         tempfile.TemporaryDirectory() as scratch,
         mock.patch("socket.gethostname", return_value="example"),
     ):
-        write(Path(scratch))
+        write(Path(scratch), sys.argv[1])
