@@ -54,6 +54,12 @@ def add_options(parser: CommandParser) -> None:
         metavar="FILTER",
         help="print only matching records, e.g. 'amount > 100 and \"tea\" in value'",
     )
+    parser.add_argument(
+        "--on-error",
+        choices=("raise", "skip"),
+        default="raise",
+        help="with skip, a record that the filter cannot judge is no failure",
+    )
     add_registry_option(parser, "to print Avro and Protobuf as JSON")
     add_serializer_options(parser, "deserializer")
     add_consumer_options(parser)
@@ -70,13 +76,21 @@ def _consume(options: Namespace) -> int:
         sieve = Sieve(options.where, registry=registry_of(options), topic=topic)
         times, stop = _limits(options)
     try:
-        _print_records(options, sieve, times, stop)
-    finally:  # Also after Ctrl-C, which ends --follow.
-        for note in sieve.findings().notes:
-            print(f"pabal: warning: {note}", file=sys.stderr)
-    if fault := sieve.fault():
+        printed = _print_records(options, sieve, times, stop)
+    except KeyboardInterrupt:  # It ends --follow.
+        _warn(sieve.name_notes())
+        raise
+    finally:
+        _warn(sieve.findings().notes)
+    has_read_all = printed != options.count
+    if fault := sieve.fault(skips=options.on_error == "skip", has_read_all=has_read_all):
         raise PabalError(f"the result is incomplete: {fault}")
     return 0
+
+
+def _warn(notes: list[str]) -> None:
+    for note in notes:
+        print(f"pabal: warning: {note}", file=sys.stderr)
 
 
 def _limits(options: Namespace) -> tuple[range, int]:
@@ -89,7 +103,7 @@ def _limits(options: Namespace) -> tuple[range, int]:
     return times_between(since, until), stop
 
 
-def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> None:
+def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) -> int:
     # `pabal produce` restores the bytes of such a dump, so the environment must not change it.
     is_dump = options.json or options.format == "json"
     lines_of = formatter("json" if is_dump else options.format)
@@ -108,9 +122,9 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     records = records.select(mask)
                 else:
                     records = list(compress(records, mask))
-            if records and options.where is not None:
-                with user_errors():
-                    sieve.check_names()
+            # The check at the end would come after the group's commits, or never.
+            if records and (options.follow or options.group) and (doubt := sieve.doubt()):
+                raise PabalError(str(doubt))
             if isinstance(records, RecordList):
                 records = records.take(wanted)
             shown: list[Shown] | None = None
@@ -137,6 +151,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     f"within {options.timeout:g} s"
                 )
                 raise TimeoutError(poller.core.outages.explain(late))
+    return count
 
 
 def _polled(

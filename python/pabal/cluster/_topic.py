@@ -711,6 +711,9 @@ class Topic(TopicHandle):
         ------
         TimeoutError
             If there are too few in time. The message shows what the topic has instead.
+        ValueError
+            In its place, if the filter has met a record that it cannot judge, or names a field
+            that no record has.
 
         Examples
         --------
@@ -762,7 +765,7 @@ class Topic(TopicHandle):
         TimeoutError
             If there are too few in time, or the group does not commit.
         ValueError
-            If ``count`` is 0 and the filter seems to misspell a field.
+            If the filter cannot judge a record, or in the end names a field that no record has.
 
         Examples
         --------

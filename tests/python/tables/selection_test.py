@@ -87,7 +87,7 @@ def test_times_of_other_producers_are_compared_as_times(cluster: Cluster, topic:
     for where, offsets in ("at > '2024-01-01 12:00'", [1, 3]), ("at == '2024-01-01 09:00'", [0, 2]):
         assert [row.offset for row in topic.read(where)] == offsets
         assert [row.offset for row in topic.wait_for(where=where)] == offsets
-    assert topic.count("key == 1") == 2
+    assert topic.count("value.key == 1") == 2
 
 
 def test_a_filter_sees_the_default_of_a_new_field(cluster: Cluster, topic: Topic) -> None:

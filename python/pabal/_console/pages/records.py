@@ -95,8 +95,7 @@ def _results(visit: Visit, query: Query, version: int) -> Child:
         )
         return [notice("bad", str(error)), place]
     report = found.report
-    lacks_field = any(note.startswith("No record that was read has") for note in report.notes)
-    if query.may_be_text and (lacks_field or report.filter_error):
+    if query.may_be_text and report.filter_error:
         quoted = f'"{query.where.strip()}"'
         return notice(
             "bad",

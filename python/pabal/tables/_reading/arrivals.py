@@ -19,7 +19,7 @@ from pabal._client import requests
 from pabal._client.consuming.consumer import Consumer, poll_list, poller_of, watch_truncations
 from pabal._client.requests import Client
 from pabal._client.waits.groups import Commits
-from pabal._client.waits.loop import NotYet, Wait
+from pabal._client.waits.loop import NotYet, Wait, WaitTimeoutError
 from pabal._protocol.descriptions import TopicPartition
 from pabal._protocol.positions import Bound, bound, offsets_at
 from pabal._protocol.records import Record
@@ -28,9 +28,7 @@ from pabal.tables._options import Condition, Filter, WaitOptions, check_options,
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._row import Row
 from pabal.tables._row_list import Rows
-from pabal.tables._search import language
 from pabal.tables._search.filtering import fields_in
-from pabal.tables._search.terms import LateFieldError
 
 __all__ = ["Arrivals", "Condition"]
 
@@ -72,8 +70,7 @@ class Arrivals:
             fields = self._expression.fields
         self._decoder = RowDecoder(options, topic, fields)
         self._sieve = self._decoder.sieve(condition)
-        self._text = where if isinstance(where, str) else ""
-        self._late_fields: set[str] = set()
+        self._is_strict = False  # Whether a record that the filter cannot judge fails at once.
         self._noun = "record" if where is None and key is None else "matching record"
         self._matches: dict[TopicPartition, list[Row]] = {}  # Not filtered by Polars yet.
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
@@ -95,21 +92,28 @@ class Arrivals:
         self._consumer.close()
 
     def at_least(self, count: int, wait: Wait) -> Rows:
-        """Return all matches once there are so many."""
+        """Return all matches once there are so many. The filter fails only at the time-out."""
         __tracebackhide__ = True
 
         def look(client: Client) -> Rows:
             self._await_matches(client, count, wait)
-            if self._catch_up(client) < count:
+            self._catch_up(client)
+            if not self._has(count):
                 self._note_open_transactions(client)
                 raise NotYet(self)
             return self._result()
 
-        return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}", _PAUSE)
+        failure = f"{self._topic} did not get {counted(count, self._noun)}"
+        try:
+            return wait.until(look, failure, _PAUSE)
+        except WaitTimeoutError:
+            self._check_filter()
+            raise
 
     def exactly(self, count: int, wait: Wait, after: Group | None, inputs: list[str]) -> Rows:
         """Return the matches once there are so many, and no transaction or input may add more."""
         __tracebackhide__ = True
+        self._is_strict = True
         expected = counted(count, self._noun)
         premature: Commits | None = None  # The group seemed finished, but records were missing.
 
@@ -118,6 +122,8 @@ class Arrivals:
             nonlocal premature
             self._await_matches(client, count, wait)
             before = self._catch_up(client)
+            if self._expression and self._expression.misfit:
+                raise self._expression.misfit
             commits, busy = None, None
             try:
                 if after is not None:
@@ -133,6 +139,7 @@ class Arrivals:
                 premature = commits
             if before < count or self._open:  # Later records may stem from later input.
                 raise NotYet(self)
+            self._check_filter()
             if commits:
                 commits.warn_of_omission()
             if commits and commits == premature:
@@ -142,7 +149,21 @@ class Arrivals:
                 )
             return self._result()
 
-        return wait.until(look, f"{self._topic} did not settle at {expected}")
+        try:
+            return wait.until(look, f"{self._topic} did not settle at {expected}")
+        except AssertionError:  # Too many records, or too few.
+            self._check_filter()
+            raise
+
+    def _check_filter(self) -> None:
+        __tracebackhide__ = True
+        if self._expression and (error := self._expression.misfit or self._expression.failure):
+            raise error
+        self._sieve.check(skips=self._decoder.misfits.skips)
+
+    def _has(self, count: int) -> bool:
+        """Return whether there are so many matches, and no error of the filter has caused them."""
+        return self._count >= count and self._sieve.doubt() is None
 
     @property
     def _count(self) -> int:
@@ -156,11 +177,11 @@ class Arrivals:
         """Wait briefly until there are so many, except in the first look."""
         is_first = not self._matches
         self._follow_partitions(client)
-        if is_first or self._count >= count:
+        if is_first or self._has(count):
             return
         for _ in attempts(monotonic() + min(_LISTENING, wait.left), longest=_PAUSE):
             self._poll(_IDLE_POLL)
-            if self._count >= count:
+            if self._has(count):
                 return
 
     def _ends(self, client: Client, *, committed: bool) -> dict[TopicPartition, int]:
@@ -179,7 +200,6 @@ class Arrivals:
             if not client.left:
                 raise TimeoutError(fetcher.outages.explain("it could not be read to its end"))
             self._poll(_BUSY_POLL)
-        self._sieve.check_names()
         return self._count
 
     def _follow_partitions(self, client: Client) -> None:
@@ -201,7 +221,7 @@ class Arrivals:
                 self._matches[place] = []
 
     def _start_over(self) -> None:
-        """Forget what was read, since a log has lost some of it or the filter has changed."""
+        """Forget what was read, since a log has lost some of it."""
         for place, rows in self._matches.items():
             self._consumer.seek(place, min(self._firsts[place], self._consumer.position(place)))
             rows.clear()
@@ -241,12 +261,9 @@ class Arrivals:
                 self._other_count += 1
                 self._others.append(record)
             self._unjudged.popleft()
-        try:
+        self._sieve.check_registry()
+        if self._is_strict:
             self._sieve.check_records(skips=self._decoder.misfits.skips)
-        except LateFieldError as error:
-            self._late_fields.add(error.name)
-            self._sieve = self._decoder.sieve(language.parse(self._text, self._late_fields))
-            self._start_over()
 
     def _is_since(self, record: Record) -> bool:
         """``since`` may lie beyond the end of the log, where no consumer can start."""
@@ -262,9 +279,6 @@ class Arrivals:
         return Rows(heapq.merge(*self._chosen(), key=attrgetter("timestamp")))
 
     def _result(self) -> Rows:
-        if self._expression and self._expression.failure:
-            raise self._expression.failure
-        self._sieve.check(skips=self._decoder.misfits.skips)
         self._decoder.misfits.report()
         for note in self._sieve.findings().notes:
             warn(f"reading {self._topic}: {note}")
@@ -282,8 +296,7 @@ class Arrivals:
             lines += [f"{counted(self._other_count, 'record')} did not match{which}:", repr(others)]
         if self._expression:
             judged = counted(sum(map(len, self._matches.values())), "record")
-            failure = self._expression.failure
-            lines.append(f"The filter failed: {failure}" if failure else f"Polars judged {judged}.")
+            lines.append(f"Polars judged {judged}.")
         if self._open:
             names = ", ".join(f"{topic}-{index}" for topic, index in self._open)
             lines.append(f"A transaction is open in {names}, and hides all later records.")

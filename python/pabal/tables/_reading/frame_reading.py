@@ -247,20 +247,16 @@ class FrameReader:
             ):
                 yield index, (keep(rows[at]), evidence[at])
 
-        def read() -> list[tuple[int, Any]]:
-            runs: list[tuple[int, Any]] = []
-            knowledge: object = None
-            while knowledge != self._knowledge():
-                runs, knowledge = [], None
-                for batch in self._decode(self._scan):
-                    knowledge = knowledge or self._knowledge()
-                    if knowledge == self._knowledge():
-                        runs += pieces(batch)
-                self._complete_types(self._scan)
+        runs: list[tuple[int, Any]] = []
+        knowledge: object = None
+        while knowledge != self._knowledge():
+            runs, knowledge = [], None
+            for batch in self._decode(self._scan):
                 knowledge = knowledge or self._knowledge()
-            return runs
-
-        runs = self._scan.settled(read) if isinstance(self._scan, Scan) else read()
+                if knowledge == self._knowledge():
+                    runs += pieces(batch)
+            self._complete_types(self._scan)
+            knowledge = knowledge or self._knowledge()
         self._decoder.misfits.report()
         runs.sort(key=itemgetter(0))
         return [piece for _, piece in runs or pieces(_Decoded(batch_of([]), {}, {}))]

@@ -37,11 +37,10 @@ from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.newest import current_offsets, newest_records, refuse_marked
 from pabal.tables._reading.unchanged_values import History, UnchangedValues
 from pabal.tables._row import Row
-from pabal.tables._search import language
 from pabal.tables._search.filtering import Sieve, fields_in
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader, Window
-from pabal.tables._search.terms import LateFieldError, Term
+from pabal.tables._search.terms import Term
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -92,8 +91,6 @@ class Scan:
         self.rest: dict[int, int] = {}
         self.is_sequential = False
         self.shows_progress = True
-        self._text = where if isinstance(where, str) else ""
-        self._late_fields: set[str] = set()
         self._skips = options.get("on_error") == "skip"
         self._login = login
         self._admin = admin
@@ -134,16 +131,7 @@ class Scan:
 
     def listed_rows(self, *, backwards: bool = False) -> list[Row]:
         """Return all `rows`, with less work for the garbage collector than `list` would cause."""
-        return self.settled(lambda: list_of_rows(self.rows(backwards=backwards)))
-
-    def settled[T](self, read: Callable[[], T]) -> T:
-        """Return the result of a pass, which is repeated if a name turns out to be a field."""
-        while True:
-            try:
-                return read()
-            except LateFieldError as error:
-                self._late_fields.add(error.name)
-                self.where = language.parse(self._text, self._late_fields)
+        return list_of_rows(self.rows(backwards=backwards))
 
     def records(self, *, backwards: bool = False) -> Generator[Record]:
         """Yield the undecoded records. The caller applies `limit` and a callable filter."""
@@ -192,9 +180,6 @@ class Scan:
 
         They have to be read, because compaction and transactions leave offsets without a record.
         """
-        return self.settled(self._count)
-
-    def _count(self) -> int:
         # A filter would judge a value in another format than the topic's, which `rows` refuses.
         has_format = self.fields and self.decoder().value_format
         if callable(self.where) or self.options.get("on_error", "raise") != "raise" or has_format:
@@ -253,6 +238,9 @@ class Scan:
         lists = self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
         with closing(lists):
             yield lists
+            # A limit may have stopped the reader before the first record that has a name.
+            while sieve.absent_names() and next(lists, None) is not None:
+                pass
         sieve.check(skips=self._skips)
         self._warn(*sieve.findings().notes)
         decoder.misfits.report()

@@ -14,6 +14,7 @@ from pabal._rows.layout import DESCRIBING, Layout, layout_of
 from pabal._rows.protobuf_types import message_type
 from pabal._rows.registry_formats import SCHEMA_IDS, Decoder, framed
 from pabal.tables._search.decoding import RecordDecoder
+from pabal.tables._search.known_fields import KnownFields
 from pabal.tables._search.terms import VALUE, FilterError, Term, parsed, walk
 
 HEADERS = [*DESCRIBING, SCHEMA_IDS["value"]]
@@ -42,6 +43,7 @@ class Declarations:
         self._subject = f"{topic}-value"
         is_needed = self._read or self._watched
         self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
+        self.known_fields = KnownFields(self._decoder, self._subject)
 
     def __call__(self, record: Record) -> tuple[Type, _core.AvroJson | None, int]:
         """Return the type of the value, its reader if it is Avro, and the bytes of its id.
@@ -52,6 +54,7 @@ class Declarations:
         with suppress(ValueError):  # The sieve counts such records if it needs their values.
             schema, avro, id_bytes = self._of_schema(record)
         layout = layout_if_valid(record, schema)
+        self.known_fields.add_type(structure_of(layout.columns))
         # A frame declares every type that JSON spells as a string, except text.
         texts = dict.fromkeys(self._read - self._watched if layout.is_of_frame else (), TEXT)
         return self._pruned(structure_of({**texts, **layout.columns})), avro, id_bytes
@@ -63,6 +66,7 @@ class Declarations:
         if decoded.format == "Protobuf":
             return message_type(getattr(decoded.source, "DESCRIPTOR", None)), None, 0
         if decoded.format != "Avro":
+            self.known_fields.add_json_schema(frame[0])
             fields = from_json(decoded.json)
             names = fields if isinstance(fields, dict) else ()
             return structure_of(dict.fromkeys(names, NULL)), None, 0

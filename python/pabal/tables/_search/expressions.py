@@ -77,11 +77,13 @@ def _term(node: Tree) -> Term:
     elif function == "list.contains":
         return terms.compare("contains", _term(given[0]), terms.listed(_term(given[1])))
     elif function == "is_not_null":
-        return call("not", call("is_null", _term(given[0])))
+        return call("not", call("is_null", terms.optional(_term(given[0]))))
     elif function in _RENAMED:
         operands = map(_term, given)
         if function.startswith("str.to_"):
             operands = map(terms.plain, operands)
+        elif function in ("is_null", "fill_null"):
+            operands = map(terms.optional, operands)
         return call(_RENAMED[function], *operands)
     elif function in _OPERATORS:
         return terms.calculate(_OPERATORS[function], *map(_term, given))

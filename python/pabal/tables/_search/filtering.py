@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
-from pabal._base.guesses import nearest
 from pabal._base.plurals import counted
 from pabal._client.consuming.consumer import Consumer, poller_of
 from pabal._client.serializing.serializers import (
@@ -16,9 +16,9 @@ from pabal._client.serializing.serializers import (
 )
 from pabal._keys.binary_numbers import number_in
 from pabal._protocol.records import Record
+from pabal.tables._search.absent_names import AbsentNames, Unseen
 from pabal.tables._search.field_paths import paths_into
-from pabal.tables._search.misspellings import meant_name
-from pabal.tables._search.terms import VALUE, FilterError, LateFieldError, Term, Word, walk
+from pabal.tables._search.terms import VALUE, FilterError, Term, walk
 
 if TYPE_CHECKING:
     from pabal.registry._client import RegistryClient
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
 _MOST = 16_384
 _MOST_DECODED = 5000
-_POSITIONS = ("partition", "offset", "timestamp")
 _SKIPPING = 'on_error="skip" leaves such records out'
 _UNEXPECTED = (
     "an unexpected type, such as text where it needs a number, or an invalid or ambiguous time"
@@ -87,14 +86,10 @@ class Sieve:
         self._admission: _core.RecordSieve | None = None  # It comes before the rewrites, if any.
         self._rewrites: list[Rewrite] = []
         self._returns_stored = False
-        self._words: list[Word] = []
-        self._optional: set[str | bytes] = set()  # The fields that are compared with None.
         if where is None:
             return
         condition = condition_of(where)
         terms = list(walk(condition))
-        self._words = [term for term in terms if isinstance(term, Word)]
-        self._optional = {one._arguments[0]._value for one in terms if one._function == "is_null"}
         from pabal._rows.registry_formats import PARTS  # They load the formats.
         from pabal.tables._search.declarations import HEADERS, Declarations
         from pabal.tables._search.decoding import decoder_for
@@ -109,6 +104,7 @@ class Sieve:
             if Term(f"decoded_{part}") in walk(condition, skips_shared=True):
                 self._needed.add(part)
         describe = Declarations(terms, topic, self._decoder, self._is_deserialized)
+        self._names = AbsentNames(condition, describe.known_fields)
         is_decoded = self._decoder is not None or self._is_deserialized
         try:
             self._filter = _core.FilteringSieve(condition, is_decoded, HEADERS, describe)
@@ -190,17 +186,17 @@ class Sieve:
             self._failure_count += 1
             self._failure = self._failure or str(error)
 
-    def check_records(self, *, skips: bool = False) -> None:
-        """Raise an error if a record was misjudged, or could not be decoded unless it ``skips``."""
-        if self._filter is None:
-            return
-        for name in self._filter.late_fields():
-            error = LateFieldError(_ambiguity(name))
-            error.name = name
-            raise error
+    def check_registry(self) -> None:
+        """Raise the error of a registry that could not be reached."""
         if self._undecoded and isinstance(self._undecoded.__cause__, RegistryUnavailableError):
             raise self._undecoded.__cause__
-        if skips:
+
+    def check_records(self, *, skips: bool = False) -> None:
+        """Raise an error if a record was misjudged, or could not be judged unless it ``skips``."""
+        for reason in self._ambiguities():
+            raise FilterError(reason)
+        self.check_registry()
+        if self._filter is None or skips:
             return
         if self._undecoded:
             raise self._undecoded
@@ -209,50 +205,42 @@ class Sieve:
             hint = "" if self._decoder else "Avro and Protobuf need registry=, and "
             reason = f"is not JSON that a filter can read; {hint}{_SKIPPING}"
             raise SerializationError(self._topic, part, reason, *place)
+        if self._filter.findings()[0]:
+            reason = f"it cannot judge a record, in which it meets {_UNEXPECTED}"
+            raise FilterError(f"{reason}; {_SKIPPING}")
 
     def check_names(self) -> None:
-        """Raise a `FilterError` for a name that no record has had, if it is plainly a mistake."""
-        if self._filter is None:
-            return
-        texts = {None, *self._filter.text_fields()}
-        words = {word._value for word in self._words if word.beside in texts}
-        for kind, name, known in self._unseen():
-            lack = f"no record that was read has the {kind} {name!r}"
-            others = {*known, *(_POSITIONS if kind == "field" else ())} - {name}
-            if name.encode() in self._optional:  # A list `errors` says nothing about `error`.
-                others -= {f"{name}s", name.removesuffix("s")}
-            if meant := meant_name(name, others):
-                raise FilterError(
-                    f"{lack}; did you mean {meant!r}? If the name is right, pass a function of a "
-                    "row as the filter"
-                )
-            if kind == "field" and name.encode() in words:
-                raise FilterError(
-                    f'{lack}: put a text in quotes, as in "{name}", or write value.{name} for '
-                    "the field"
-                )
+        """Raise a `FilterError` for a name that none of the records has had."""
+        for absent in self.absent_names():
+            raise FilterError(self._names.describe(absent))
 
     def check(self, *, skips: bool = False) -> None:
-        """Raise an error if the matches among all records that were read cannot be trusted."""
+        """Raise an error if the filter may have missed or misjudged a record that was read."""
         self.check_records(skips=skips)
         self.check_names()
-        if (
-            self._filter
-            and not (skips or self._filter.decided_count)
-            and self._filter.findings()[0]
-        ):
-            raise FilterError(f"it cannot judge any record, because it meets {_UNEXPECTED}")
 
-    def fault(self) -> str | None:
+    def doubt(self) -> FilterError | None:
+        """Return the error of `check` if it also means that a match so far may be wrong."""
+        causes = (one for one in self._unseen() if self._names.causes_matches(one))
+        absent = (self._names.describe(one) for one in causes if self._names.is_mistake(one))
+        return next(map(FilterError, chain(self._ambiguities(), absent)), None)
+
+    def absent_names(self) -> list[Unseen]:
+        """Return the names that no record has had so far, although one has to."""
+        return [one for one in self._unseen() if self._names.is_mistake(one)]
+
+    def fault(self, *, skips: bool = False, has_read_all: bool = True) -> str | None:
         """Return the error of `check`, for a reader that goes on."""
         try:
-            self.check()
+            self.check_records(skips=skips)
+            if has_read_all or self.doubt():
+                self.check_names()
         except (ValueError, RegistryUnavailableError) as error:
             return str(error).removesuffix(_SKIPPING).removesuffix(", and ").removesuffix("; ")
         return None
 
     def findings(self) -> Findings:
-        """Return why the filter may have missed a match so far."""
+        """Return the records that the filter has skipped so far."""
         if self._filter is None:
             return Findings(0, 0, [])
         incomparable_count, undecoded_count, _ = self._filter.findings()
@@ -266,13 +254,16 @@ class Sieve:
         if incomparable_count:
             skipped = _records(incomparable_count)
             notes.append(f"Skipped {skipped} in which the filter met {_UNEXPECTED}.")
-        notes += [f"The filter is ambiguous: {_ambiguity(n)}." for n in self._filter.late_fields()]
-        return Findings(undecoded_count, incomparable_count, [*notes, *self._unseen_notes()])
+        return Findings(undecoded_count, incomparable_count, notes)
 
-    def _unseen(self) -> list[tuple[str, str, list[str]]]:
-        """Return the fields and headers that no record has had, with the names in their place."""
+    def name_notes(self) -> list[str]:
+        """Return a sentence for each name that is ambiguous or absent so far."""
+        reasons = self._ambiguities() + [self._names.describe(one) for one in self.absent_names()]
+        return [f"{reason[0].upper()}{reason[1:]}." for reason in dict.fromkeys(reasons)]
+
+    def _unseen(self) -> list[Unseen]:
         return [
-            (
+            Unseen(
                 "header" if is_header else "field",
                 name.decode(errors="replace"),
                 [one.decode(errors="replace") for one in others],
@@ -280,27 +271,12 @@ class Sieve:
             for is_header, name, others in (self._filter.findings()[2] if self._filter else ())
         ]
 
-    def _unseen_notes(self) -> list[str]:
-        from pabal._rows.decoding import is_envelope  # It loads the formats.
-
-        notes = []
-        for kind, name, others in self._unseen():
-            known = {one.lower(): one for one in others}
-            near = nearest(name.lower(), known)
-            hint = f"; did you mean {known[near]!r}?" if near else "."
-            if not near and kind == "field" and is_envelope(known):
-                hint = "; unwrap=True filters the rows within these envelopes."
-            elif not near and any(word._value == name.encode() for word in self._words):
-                hint = f'. To compare with text, put it in quotes: "{name}".'
-            notes.append(f"No record that was read has the {kind} {name!r}{hint}")
-        return list(dict.fromkeys(notes))
-
-
-def _ambiguity(name: str) -> str:
-    return (
-        f"only some records have a field {name!r}; write value.{name} for the field, or _{name} "
-        f"for the record's {name.lstrip('_')}"
-    )
+    def _ambiguities(self) -> list[str]:
+        return [
+            f"only some records have a field {name!r}; write value.{name} for the field, or "
+            f"_{name} for the record's {name.lstrip('_')}"
+            for name in (self._filter.late_fields() if self._filter else ())
+        ]
 
 
 def _is_number(key: bytes | None, error: Exception) -> bool:

@@ -6,7 +6,6 @@ import ast
 import json
 import re
 import warnings
-from collections.abc import Set
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
@@ -81,11 +80,8 @@ _HINTS = {
 _EXAMPLE = 'expected a condition like amount > 100 or "tea" in value'
 
 
-def parse(text: str, fields: Set[str] = frozenset()) -> Term:
-    """Return the condition that a text stands for, or raise a `FilterError`.
-
-    ``fields`` are the names such as ``offset`` that are known to mean a field.
-    """
+def parse(text: str) -> Term:
+    """Return the condition that a text stands for, or raise a `FilterError`."""
     if len(text) > MOST_CHARACTERS:
         raise FilterError(f"it has {len(text):,} characters; the most is {MOST_CHARACTERS:,}")
     if bad := re.search("[\0\ud800-\udfff]", text):
@@ -115,7 +111,7 @@ def parse(text: str, fields: Set[str] = frozenset()) -> Term:
         raise FilterError(reason, indent + at) from None
     except MemoryError, RecursionError:
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
-    return _Parser(line, indent, fields).condition(tree.body)
+    return _Parser(line, indent).condition(tree.body)
 
 
 def as_filter(typed: str) -> str:
@@ -168,13 +164,13 @@ def _binary_keys(one: Term, other: Term) -> list[bytes]:
 
 
 class _Parser:
-    def __init__(self, line: str, indent: int, fields: Set[str]) -> None:
+    def __init__(self, line: str, indent: int) -> None:
         self._source = line.encode()  # Nodes count bytes.
         self._indent = indent
         self._depth = 0
         self._operand_count = 0
         self._patterns: set[ast.expr] = set()
-        self._is_field = dict.fromkeys(fields, True)  # For the names of the record's parts.
+        self._is_field: dict[str, bool] = {}  # For the names of the record's parts.
 
     def condition(self, node: ast.expr) -> Term:
         if isinstance(node, ast.BoolOp | ast.UnaryOp) or not (name := self._shared_name(node)):
@@ -237,7 +233,8 @@ class _Parser:
             case ast.Name():  # By its spelling, which Python would normalize.
                 return self._named(self._text(node))
             case ast.Attribute(whole):
-                return self._part(whole, self._text(node).rpartition(".")[2].strip())
+                part = self._part(whole, self._text(node).rpartition(".")[2].strip())
+                return terms.optional(part) if self._text(whole) == "value" else part
             case ast.Subscript(whole, ast.Constant(str(name))):
                 return self._part(whole, name)
             case ast.Subscript(whole, index) if re.fullmatch(r"-?\d{1,9}", self._text(index)):
@@ -295,7 +292,7 @@ class _Parser:
         if NULL in (one, other):
             if function not in ("equal", "not_equal"):
                 raise self._error(left, "compare with None by == or !=")
-            is_null = call("is_null", other if one is NULL else one)
+            is_null = call("is_null", terms.optional(other if one is NULL else one))
             return is_null if function == "equal" else call("not", is_null)
         one, other = self._as_time(left, one, other), self._as_time(right, other, one)
         if function in ("equal", "not_equal"):
@@ -333,11 +330,8 @@ class _Parser:
             return replace(term, _arguments=(self._as_word(node.left, first, beside), second))
         if not isinstance(node, ast.Name) or term._function != "member":
             return term
-        if beside._function in _TEXTS or node.id.lower() in (*_WORDS, "none"):
-            return Word("member", term._arguments, term._value)
-        if beside._function == "member" and isinstance(beside._value, bytes):
-            return Word("member", term._arguments, term._value, beside=beside._value.decode())
-        return term
+        is_word = beside._function in (*_TEXTS, "member") or node.id.lower() in (*_WORDS, "none")
+        return Word("member", term._arguments, term._value) if is_word else term
 
     def _as_time(self, node: ast.expr, term: Term, beside: Term) -> Term:
         if beside._function != "timestamp" or term._function != "text":
@@ -357,7 +351,7 @@ class _Parser:
         whole = VALUE if is_whole else self._operand(right, may_be_headers=True)
         part = self._operand(left)
         if whole is _HEADERS and part._function == "text":
-            found = call("has_header", value=part._value)
+            found = terms.optional(call("has_header", value=part._value))
         elif whole is _HEADERS or part is NULL:
             raise self._error(left, "expected a text before in")
         elif whole is VALUE and isinstance(left, ast.Name) and part._function == "member":

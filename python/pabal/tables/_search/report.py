@@ -45,7 +45,7 @@ class Report:
     problems : mapping of int to str
         The partitions that could not be read, each with the reason.
     filter_error : str or None
-        Why the filter could not work, such as a misspelled field. `pabal.Topic.read` raises this.
+        Why the filter could not work, such as an unknown field. `pabal.Topic.read` raises this.
     notes : tuple of str
         A sentence for everything that may hide a match, including the counts and problems above.
 

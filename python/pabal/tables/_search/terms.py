@@ -5,14 +5,14 @@ Functions without operands are constants and the parts of a record. ``json`` par
 have their name, index, pattern or operator as the term's value. As in Streams, null gives null.
 
 ``bytes`` decodes a field that is declared as bytes. ``maybe`` is true unless its operand is false.
-``if_field`` is its second operand until a record has the named field, and from then on its first.
+``if_field`` is its first operand if the rows have the named field, and its second if they do not.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 
 from pabal._rows.column_types import REAL, Type
@@ -46,12 +46,6 @@ class FilterError(ValueError):
         return f"invalid filter{where}: {self.args[0]}"
 
 
-class LateFieldError(FilterError):
-    """A name such as ``offset`` turned out to be a field after records had been judged."""
-
-    name = ""
-
-
 @dataclass(frozen=True)
 class Term:
     """A node. Its fields are named as in a Streams expression, so one binding reads both."""
@@ -60,17 +54,15 @@ class Term:
     _arguments: tuple[Term, ...] = ()
     _value: str | bytes = ""
     _type: Type | None = None  # Of a text that stands for a time, or of a number with 64 bits.
+    _is_optional: bool = field(default=False, compare=False)  # Every record may lack this name.
 
 
 class _Bytes(Term):
     """A constant that was given as bytes."""
 
 
-@dataclass(frozen=True)
 class Word(Term):
     """A field whose name may be a text that lacks its quotes."""
-
-    beside: str | None = None  # The field that it is compared with; None for any other text.
 
 
 NULL = Term("null")
@@ -121,14 +113,21 @@ def parsed(term: Term) -> Term:
     return call("json", _decoded(term)) if is_raw(term) else term
 
 
+def optional(term: Term) -> Term:
+    """Return a field or header that no record needs to have, like the fields that it is within."""
+    if len(term._arguments) > 1:
+        return term
+    return replace(term, _arguments=tuple(map(optional, term._arguments)), _is_optional=True)
+
+
 def member(term: Term, name: str) -> Term:
-    """Return a field of an object."""
-    return call("member", parsed(term), value=name.encode())
+    """Return a field of an object. Those within an optional one are optional too."""
+    return Term("member", (parsed(term),), name.encode(), _is_optional=term._is_optional)
 
 
 def item(term: Term, index: int) -> Term:
     """Return an item of a list; a negative index counts from the end."""
-    return call("item", parsed(term), value=str(index))
+    return Term("item", (parsed(term),), str(index), _is_optional=term._is_optional)
 
 
 def either_spelling(term: Term, test: Callable[[Term], Term], joint: str = "any") -> Term:

@@ -283,7 +283,7 @@ class Search:
             ending=ending,
             rest=rest,
             problems=problems,
-            notes=(*self._notes, *self._reader.notes(), *notes),
+            notes=(*self._notes, *self._reader.notes(), *notes, *sieve.name_notes()),
             filter_error=sieve.fault(),
         )
 

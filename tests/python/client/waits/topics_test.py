@@ -62,14 +62,11 @@ def test_a_failure_shows_what_was_there(pabal_topic: Topic) -> None:
     assert pabal_topic.wait_for(where=lambda row: row["drink"] == "mate", timeout=0).keys == ["bob"]
     with pytest.raises(TimeoutError, match=r"(?s)did not get 3 records .* it has 2.*tea.*mate"):
         pabal_topic.wait_for(3, timeout=0)
-    with pytest.raises(TimeoutError, match=r"(?s)2 records did not match.*tea.*mean 'drink'"):
-        pabal_topic.wait_for(where="soft_drink == 'tea'", timeout=0)
+    with pytest.raises(TimeoutError, match=r"(?s)2 records did not match.*tea.*mate"):
+        pabal_topic.wait_for(where="drink == 'rum'", timeout=0)
     with pytest.raises(AssertionError, match=r"(?s)should have 0 matching records.*mate"):
         pabal_topic.assert_count(0, key="bob", timeout=HOUR)
-    with pytest.warns(RuntimeWarning, match="has the field 'failure'"):
-        pabal_topic.assert_count(0, "failure is not None and failure == 'late'")
-    with pytest.warns(RuntimeWarning, match="has the field 'refund'"):
-        pabal_topic.assert_count(0, "drink == 'rum' or refund > 0")
+    pabal_topic.assert_count(0, "failure is not None and failure == 'late'")
     with pytest.raises(ValueError, match="did you mean 'drink'"):
         pabal_topic.assert_count(0, "drnk == 'tea'", key="ann", key_deserializer=bytes.decode)
     with pytest.raises(ValueError, match="did you mean 'drink'"):
@@ -263,8 +260,8 @@ def test_a_filter_that_cannot_work_fails(pabal_topic: Topic, value: object, wher
         ({"total": 3}, "error == 'declined'"),
     ],
 )
-def test_a_blind_filter_is_a_warning(pabal_topic: Topic, value: object, where: str) -> None:
+def test_a_blind_filter_is_an_error(pabal_topic: Topic, value: object, where: str) -> None:
     pabal_topic.assert_count(0, where)
     pabal_topic.write([value])
-    with pytest.warns(RuntimeWarning, match="has the field"):
+    with pytest.raises(ValueError, match="has the field"):
         pabal_topic.assert_count(0, where)

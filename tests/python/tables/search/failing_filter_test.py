@@ -1,7 +1,6 @@
 """A filter that cannot work raises an error in every reader, and an ordinary one does not."""
 
 import json
-import random
 from datetime import UTC, datetime
 
 import polars as pl
@@ -11,7 +10,6 @@ from pabal.schemas import AvroSerializer
 from pabal.search import FilterError
 from pabal.serializers import SerializationError
 from pabal.streams import col
-from support.seed import SEED
 
 ORDERS = [
     {"amount": 150, "status": "paid", "unit_price": 9, "tags": ["tea"], "line1": "a", "date": 1},
@@ -22,7 +20,9 @@ READERS = {
     "head": lambda topic, where, **options: len(topic.read(where, limit=1, **options)),
     "count": lambda topic, where, **options: topic.count(where, **options),
     "frame": lambda topic, where, **options: len(topic.to_arrow(where, **options)),
-    "wait": lambda topic, where, **options: len(topic.wait_for(1, where=where, **options)),
+    "assert": lambda topic, where, **options: len(
+        topic.assert_count(1, where=where, timeout=0, **options)
+    ),
 }
 
 
@@ -39,6 +39,13 @@ def orders(cluster):
     [
         ("amuont > 100", "did you mean 'amount'"),
         ("amount > 0 or unitPrice > 5", "did you mean 'unit_price'"),
+        ("state == 'paid'", "field 'state'.* write value.state,"),
+        ("refund > 0", "they have 'amount', 'status'"),
+        ("line2 != 'a'", "field 'line2'"),
+        ("amount != refund", "field 'refund'"),
+        ("value['a b'] > 0", "field 'a b'.* absent, also compare it with None"),
+        ("headers['try'] == '1'", "header 'try'"),
+        (col("refund") > 0, "field 'refund'"),
         ("timestmap > 5", "did you mean 'timestamp'"),
         ("status == paid", 'as in "paid"'),
         ("status != paid", 'as in "paid"'),
@@ -54,32 +61,44 @@ def test_a_mistake_in_a_name_is_refused(orders, reader, where, words):
         READERS[reader](orders, where)
 
 
-@pytest.mark.filterwarnings("ignore:.*No record that was read")
 @pytest.mark.parametrize(
     ("where", "count"),
     [
         ("coupon is None", 2),
-        ("state == 'paid'", 0),
-        ("refund_amount > 0", 0),
-        ("line2 != 'a'", 2),
-        ("rate > 0", 0),
-        ("amount != refund", 2),
+        ("statsu != None", 0),
+        ("coupon is None or coupon.code == 7", 2),
+        ("coupon.code is not None and coupon.code > 7", 0),
+        ("value.state == 'paid'", 0),
+        ("value.to.country != 'KR'", 2),
         ("status != value.paid", 2),
+        ("'try' in headers and headers['try'] == '1'", 0),
+        (col("error").is_not_null(), 0),
+        (col("tip").fill_null(0) == 0, 2),
     ],
 )
-def test_a_field_that_no_record_has_is_no_mistake(orders, where, count):
-    assert orders.count(where) == count
+def test_a_filter_can_say_that_a_name_may_be_absent(orders, where, count):
+    assert orders.count(where) == len(orders.assert_count(count, where)) == count
+    assert orders.search(where).report.is_complete
 
 
-@pytest.mark.filterwarnings("ignore:.*No record that was read")
-def test_a_field_that_may_be_missing_is_not_its_plural(pabal_topic):
-    pabal_topic.write([{"errors": 0, "note": "a"}])
-    assert pabal_topic.count("error is not None") == pabal_topic.count("notes != None") == 0
-    assert pabal_topic.count("error is None or error.code == 7") == 1
-    assert pabal_topic.count(col("error").is_not_null()) == 0
-    for where in ("error > 0", "erorrs is not None"):
-        with pytest.raises(FilterError, match="did you mean 'errors'"):
-            pabal_topic.count(where)
+def test_a_name_is_not_absent_without_records(pabal_topic):
+    assert pabal_topic.count("state == 'paid'") == 0
+    pabal_topic.write([None], keys=["ann"])
+    assert pabal_topic.assert_count(0, "state == 'paid'") == []
+
+
+def test_a_nested_field_is_not_found_by_its_last_name(pabal_topic):
+    pabal_topic.write([{"to": {"country": "KR"}}])
+    with pytest.raises(FilterError, match="field 'country'; they have 'to'"):
+        pabal_topic.count("country == 'KR'")
+    with pytest.raises(FilterError, match=r"write value\.to\.city,"):
+        pabal_topic.count("to.city == 'Seoul'")
+    assert pabal_topic.count("value.to.city == 'Seoul'") == 0
+
+
+def test_a_limit_does_not_hide_the_record_that_has_a_name(pabal_topic):
+    pabal_topic.write([*[{"celsius": 35}] * 500, {"fahrenheit": 99}], partition=0)
+    assert len(pabal_topic.read("celsius > 30 or fahrenheit > 86", limit=1)) == 1
 
 
 def test_a_lazy_frame_is_refused_and_a_search_is_incomplete(orders):
@@ -91,9 +110,13 @@ def test_a_lazy_frame_is_refused_and_a_search_is_incomplete(orders):
     assert "incomplete" in str(report)
 
 
-def test_a_filter_that_can_judge_no_record_is_refused(orders):
-    with pytest.raises(FilterError, match="cannot judge any record"):
-        orders.count("status > 5")
+@pytest.mark.parametrize("reader", READERS)
+def test_a_value_of_another_type_is_refused_or_skipped(pabal_topic, reader):
+    pabal_topic.write([{"amount": "1,500"}, {"amount": 150}], partition=0)
+    with pytest.raises(FilterError, match=r'cannot judge .*on_error="skip"'):
+        READERS[reader](pabal_topic, "amount > 100")
+    with pytest.warns(RuntimeWarning, match="Skipped 1 record"):
+        assert READERS[reader](pabal_topic, "amount > 100", on_error="skip") == 1
 
 
 def test_a_misspelling_is_noticed_although_few_records_have_the_field(pabal_topic):
@@ -133,11 +156,10 @@ def test_a_field_wins_over_the_part_of_the_record(pabal_topic):
     assert pabal_topic.count("'own' in value and offset >= 0") == 3
 
 
-def test_a_field_that_some_rows_lack_is_compared_as_in_polars(cluster):
-    dice = random.Random(SEED)
-    topic = cluster.create_topic("optional", 3)
-    rows = [{"n": n, **({"offset": dice.randrange(20)} if n % 7 == 6 else {})} for n in range(90)]
-    topic.write(rows, key="n")
-    for least in dice.sample(range(10), 3):
-        count, where = topic.count(pl.col("offset") >= least), f"offset >= {least}"
-        assert {READERS[name](topic, where) for name in READERS.keys() - {"head"}} == {count}
+def test_a_field_that_appears_late_makes_its_name_ambiguous(pabal_topic):
+    pabal_topic.write([{"n": 1}, {"n": 2, "offset": 7}], partition=0)
+    for read in READERS.values():
+        with pytest.raises(FilterError, match=r"write value\.offset for the field, or _offset"):
+            read(pabal_topic, "offset >= 0")
+    assert pabal_topic.count("value.offset >= 0") == 1
+    assert pabal_topic.count("_offset >= 0") == 2
