@@ -28,6 +28,14 @@ def ipython_shell() -> Any:
     return loaded("IPython", "get_ipython", lambda: None)()
 
 
+def cells_run_in(space: object) -> list[str]:
+    """Return the cells that have run with these globals, as Python, with the newest last."""
+    shell = ipython_shell()
+    if shell is None or space is not shell.user_global_ns:
+        return []
+    return list(shell.history_manager.input_hist_parsed)
+
+
 def current_run() -> Run:
     """Return the execution that the caller is a part of. A loop is one execution."""
     frame = inspect.currentframe()

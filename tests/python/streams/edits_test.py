@@ -6,14 +6,12 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from types import ModuleType
 from uuid import uuid4
 
 import pytest
 
 import pabal
 from pabal.streams import IncompatibleProgramError, StreamsError, col, tumbling
-from pabal.streams._functions.code_text import code_text, project_text
 from pabal.streams._live import edits, recomputing
 from python.streams.live import BROKERS, PATIENCE
 
@@ -110,55 +108,29 @@ def test_an_edited_function_is_noticed(report):
         assert report.sums() == sums
 
 
-RULES = """
-LEAST = {}
-def is_large(cents): return cents > LEAST
-class Rule:
-    def __call__(self, cents): return self.check(cents)
-    def check(self, cents): return is_large(cents)
-"""
+def test_a_function_without_source_counts_as_unchanged_and_the_start_says_so(report, caplog):
+    functions = [lambda sale: sale.cents > 0, eval("lambda sale: sale.cents > 100")]
+    for function in functions:
+        assert "cannot find the source of <lambda>" not in caplog.text
+        report.version(lambda sales, function=function: sales.filter(function)).run(until="end")
+        assert report.sums() == {"a": 510, "b": 7}
+    assert "cannot find the source of <lambda>" in caplog.text
 
 
-@pytest.mark.parametrize(
-    "use",
-    [
-        lambda rules: lambda sale: sale.cents > rules.LEAST,
-        lambda rules: lambda sale: rules.is_large(sale.cents),
-        lambda rules: lambda sale: rules.Rule()(sale.cents),
-        lambda rules: (lambda is_large: lambda sale: is_large(sale.cents))(rules.is_large),
-        lambda rules: (lambda rule: lambda sale: rule.check(sale.cents))(rules.Rule()),
-    ],
-)
-def test_an_edit_of_another_module_is_noticed(report, use):
-    for least, sums in [(0, {"a": 510, "b": 7}), (100, {"a": 500})]:
-        rules = ModuleType("rules")
-        exec(compile(RULES.format(least), "rules.py", "exec"), vars(rules))
-        program = report.version(lambda sales, rules=rules: sales.filter(use(rules)))
+def test_reports_that_differ_only_in_their_functions_keep_their_own_state(report):
+    def run(*functions):
+        program = report.cluster.streams(report.id)
+        sales = program.table(report.sales.name, Sale)
+        for out, function in functions:
+            sales.filter(function).group_by("shop").agg(col("cents").sum()).to(report.out + out)
+        kinds = {one.kind for one in program.changes()}
         program.run(until="end")
-        assert report.sums() == sums
-        assert {one.kind for one in program.changes()} == {"kept"}
+        return kinds
 
-
-def test_an_upgrade_of_a_library_is_no_edit():
-    libraries = (json.loads, pytest.approx, pabal.serializers.json_serializer)
-    assert {project_text(function) for function in libraries} == {""}
-
-
-def test_the_text_of_a_function_has_no_places_or_addresses():
-    def defined(source):
-        space = {"__name__": "cell", "log": object()}
-        exec(source, space)
-        return code_text(space["f"])
-
-    source = "RATE = 2\ndef g(n): return n * RATE\ndef f(n): return log and [g(x) for x in {1, n}]"
-    assert defined(source) == defined(f"# A comment.\n\n{source}")
-    assert defined(source) != defined(source.replace("RATE = 2", "RATE = 3"))
-
-
-@pytest.mark.parametrize("body", ["n[:{}]", "n[0, {}:]", "n + {}", "n in {{0, {}}}", "f'{{n:{}}}'"])
-def test_the_text_of_a_function_has_its_literals(body):
-    before, after = (eval(f"lambda n: {body.format(literal)}") for literal in (2, 3))
-    assert code_text(before) != code_text(after)
+    functions = ("", lambda sale: sale.paid), (".open", lambda sale: not sale.paid)
+    run(*functions)
+    assert run(*reversed(functions)) == {"kept"}
+    assert report.sums() == {"a": 10}
 
 
 def test_the_run_after_a_reset_deletes_the_groups_that_are_gone(report):
@@ -349,7 +321,7 @@ def test_the_run_after_a_reset_deletes_the_groups_of_a_stream_that_are_gone(repo
 def test_another_version_of_python_is_no_edit(report, monkeypatch):
     run_stream(report, above(0))
     monkeypatch.setattr(edits, "_PYTHON", "2.7")
-    run_stream(report, above(1))  # It stands for the same function in other bytecode.
+    run_stream(report, above(1))  # It stands for the same function with another syntax tree.
     assert report.sums() == {"a": 510, "b": 7}
 
 
@@ -360,7 +332,7 @@ def test_an_edit_is_noticed_at_the_first_start_after_format_8(report):
     earlier = {name: version[name] for name in ("results", "sources")}
     listing.write([earlier], keys=["version"], partition=0)
     with pytest.raises(IncompatibleProgramError, match="pabal streams reset"):
-        run_stream(report, above(100))
+        run_stream(report, lambda sales, out: total(paid(sales), out))
     report.sales.write([{"shop": "b", "paid": True, "cents": 1, "note": "new"}], keys=["4"])
     run_stream(report, total)
     assert report.sums() == {"a": 510, "b": 8}

@@ -1,4 +1,4 @@
-"""Samples of the entries that format 9 adds to a program's topic, and of those before it."""
+"""Samples of the entries that formats 9 and 10 add to a program's topic, and of earlier ones."""
 
 from dataclasses import make_dataclass
 
@@ -7,6 +7,7 @@ import pytest
 import pabal
 from pabal.explore import partition_for
 from pabal.streams import col
+from pabal.streams._functions.code_digest import code_of
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.program_topic import ProgramTopic
 
@@ -60,3 +61,11 @@ def test_a_program_goes_on_with_its_stored_outlines_and_partitioner(cluster):
     assert len(placed) == 20
     for record in placed:
         assert record.partition == partition_for(str(record.key), 3, partitioner="librdkafka")
+
+
+def is_large(sale):
+    return sale["id"] > 5
+
+
+def test_the_digest_of_a_function_is_the_one_that_format_10_stores():
+    assert code_of(is_large).digest == "77ce706ac4251636"

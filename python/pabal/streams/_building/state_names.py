@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import replace
 
 from pabal import _core
-from pabal.streams._building.digests import digests_of
+from pabal.streams._building.digests import distinct_digests_of
 from pabal.streams._building.steps import Ordered, Step, rebuilt
 
 __all__ = ["with_distinct_names"]
@@ -26,7 +26,7 @@ def with_distinct_names(steps: Ordered, program_id: str) -> Ordered:
     with contextlib.suppress(ValueError):  # Another mistake is raised again by the real plan.
         _core.make_plan(program_id, [*steps], [*steps.values()], "", bool)
         return steps
-    digests = dict(zip(steps, digests_of(steps), strict=True))
+    digests = dict(zip(steps, distinct_digests_of(steps), strict=True))
     counts = Counter(step.shape.name for step in steps if step.kind in (*_HAVE_STATE, "table"))
     of_tables: set[Step] = set()
     feeding_streams: set[Step] = set()

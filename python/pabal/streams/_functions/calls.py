@@ -17,6 +17,7 @@ from pabal.errors import PabalError
 from pabal._rows.column_types import Schema
 from pabal._rows.row_types import RowType
 from pabal._rows.value_types import FieldError
+from pabal.streams._functions.code_digest import Code
 
 __all__ = ["Call", "Failure", "Outcome", "failure", "is_own_code", "joined"]
 
@@ -59,9 +60,8 @@ class Call:
     record_columns: Sequence[str]  # Those that the function reads, e.g. "@key".
     # Called for each plan. The threads and processes of a runner end when it is freed.
     open: Callable[[], Runner]
-    code: str = ""  # See `code_text`.
+    code: Code | None = None  # Of the user's function, by which a start notices an edit.
     processes: int = 0  # The number of worker processes that run the function.
-    logic: str = ""  # See `project_text`.
 
 
 def failure(row: int, error: BaseException, field: str = "") -> Failure:

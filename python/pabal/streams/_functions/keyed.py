@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, MutableSequence, MutableSet, Seq
 from dataclasses import dataclass
 from typing import Any
 
-from pabal.streams._functions.code_text import code_text, project_text
+from pabal.streams._functions.code_digest import Code, code_of
 from pabal.streams._functions.context import RECORD_COLUMNS, Context
 from pabal.streams._functions.keyed_runner import KeyedRunner, Slot
 from pabal.streams._functions.signatures import UNKNOWN, Signature, item_of
@@ -40,7 +40,7 @@ class KeyedCall:
     record_columns: Sequence[str]  # Those that the function reads, e.g. "@offset".
     key: Schema  # Empty if the function does not read the key.
     open: Callable[[], KeyedRunner]  # Called for each plan.
-    logic: str  # The code of the user's functions, by which a start notices an edit.
+    code: Code  # Of the user's functions, by which a start notices an edit.
 
 
 def process_call(
@@ -110,9 +110,8 @@ def process_call(
         on_time=on_time if "on_time" in methods else None,
     )
     fields = state.type.fields
-    functions = [method.function for method in methods.values()]
-    logic = "".join(code_text(one) + project_text(one) for one in functions)
-    return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner, logic)
+    code = code_of(processor, *methods)
+    return KeyedCall(label, result, fields, rows.schema, RECORD_COLUMNS, key, lambda: runner, code)
 
 
 def _text(data: object) -> bytes:
@@ -245,5 +244,5 @@ def fold_call(
         decode=decode,
         on_record=on_record,
     )
-    logic = code_text(function) + project_text(function)
-    return KeyedCall(label, result, result.schema, rows.schema, (), (), lambda: runner, logic)
+    code = code_of(function)
+    return KeyedCall(label, result, result.schema, rows.schema, (), (), lambda: runner, code)

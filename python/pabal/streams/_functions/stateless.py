@@ -22,7 +22,7 @@ from pabal._client.serializing.serializers import (
 from pabal.registry._schemas.serializers import has_record_schema
 from pabal.streams._functions.batch_runner import BatchRunner, table_maker
 from pabal.streams._functions.calls import Call, Outcome, Runner, failure
-from pabal.streams._functions.code_text import code_text, project_text
+from pabal.streams._functions.code_digest import code_of
 from pabal.streams._functions.context import RECORD_COLUMNS
 from pabal.streams._functions.row_runners import (
     Collect,
@@ -107,8 +107,7 @@ def map_batches_call(
     checked = entered if entered.is_unchecked else None
     runner = BatchRunner(signature.label, function, make_table, result, checked)
     opener = _opener(signature.label, runner, result, processes)
-    logic = project_text(function)
-    return Call(signature.label, result, rows.schema, (), opener, processes=processes, logic=logic)
+    return Call(signature.label, result, rows.schema, (), opener, code_of(function), processes)
 
 
 def map_async_call(
@@ -135,8 +134,8 @@ def map_async_call(
     result, collect = _single_result(signature, returns)
     at_once = whole(at_once, "at_once", 1)
     opener = partial(AsyncRunner, signature.label, function, given, collect, at_once, limit)
-    read, logic = _record_columns(given), project_text(function)
-    return Call(signature.label, result, rows.schema, read, opener, logic=logic)
+    read = _record_columns(given)
+    return Call(signature.label, result, rows.schema, read, opener, code_of(function))
 
 
 def source_call(deserializer: Deserializer | None, result: RowType) -> Call | None:
@@ -155,7 +154,8 @@ def source_call(deserializer: Deserializer | None, result: RowType) -> Call | No
     else:
         return None
     runner = RowRunner(label, read, Rows(rows, False), partial(one_result, result, False))
-    return Call(label, result, rows.schema, (), lambda: runner, logic=project_text(deserializer))
+    code = None if deserializer is None else code_of(deserializer)
+    return Call(label, result, rows.schema, (), lambda: runner, code)
 
 
 def _read_kinds(kinds: Kinds, records: _core.Frame) -> Outcome:
@@ -215,8 +215,7 @@ def serializer_call(serializer: Serializer, rows: RowType, topic: str) -> Call:
     result = row_type(bytes | None)
     collect = partial(one_result, result, False)
     runner = RowRunner(signature.label, serialize, Rows(given, False), collect)
-    logic = project_text(serializer)
-    return Call(signature.label, result, rows.schema, (), lambda: runner, logic=logic)
+    return Call(signature.label, result, rows.schema, (), lambda: runner, code_of(serializer))
 
 
 def key_serializer_call(
@@ -237,7 +236,7 @@ def key_serializer_call(
     result = row_type(bytes | None)
     collect = partial(one_result, result, False)
     runner = RowRunner(label, serialize, Rows(untyped(key), False), collect)
-    return Call(label, result, key, (), lambda: runner, logic=project_text(serializer))
+    return Call(label, result, key, (), lambda: runner, code_of(serializer))
 
 
 def _single_result(signature: Signature, returns: object) -> tuple[RowType, Collect]:
@@ -276,9 +275,8 @@ def _row_call(
     rows = _rows(signature, stream)
     runner = RowRunner(signature.label, signature.function, rows, collect, finish)
     opener = _opener(signature.label, runner, result or stream, processes)
-    code, logic = code_text(signature.function), project_text(signature.function)
-    read = _record_columns(rows)
-    return Call(signature.label, result, stream.schema, read, opener, code, processes, logic)
+    read, code = _record_columns(rows), code_of(signature.function)
+    return Call(signature.label, result, stream.schema, read, opener, code, processes)
 
 
 def _opener(label: str, runner: Runner, result: RowType, processes: int) -> Callable[[], Runner]:

@@ -63,9 +63,9 @@ class Branch:
         }
         self.repartitions = topics_of("receive")
         self.changelogs = [topics[one.changelog].name for one in own if one.changelog is not None]
-        # The digests of the results that depend on state.
+        # By their digests, the outlines of the results that depend on state.
         self.results = {
-            defined.digests[node.written]
+            defined.digests[node.written]: defined.outlines[node.written]
             for node in nodes
             if node.written is not None and _is_stored_result(node)
         }
@@ -97,16 +97,15 @@ class Branch:
             or self.stores.keys() & stores.keys()
             or listing.outputs.keys() & self.outputs.keys()
         )
-        return bool(has_run and self.results - {*earlier.results})
+        # Up to format 9, digests covered the bytecode of functions, so they cannot be compared.
+        has_bytecode = earlier.results and earlier.code is None
+        results = {one for one, own in self.results.items() if not (has_bytecode and own.functions)}
+        return bool(has_run and results - {*earlier.results})
 
     def edited(self, listing: ProgramTopic) -> set[str]:
         """Return those of the `outlines` that the version that ran last did not have."""
         if (earlier := listing.version) and earlier.outlines is not None:
-            listed, has_code = {*earlier.outlines}, earlier.python == _PYTHON
-            own = self.outlines.items()
-            return {
-                n for n, one in own if (one.digest if has_code else one.without_code) not in listed
-            }
+            return {name for name, one in self.outlines.items() if not _had(earlier, one)}
         # Up to format 8, there are only digests, which also change when a topic gains a column.
         now, before = self._defined.inferred, listing.inferred
         has_grown = any(now[topic] != before[topic] for topic in now.keys() & before.keys())
@@ -169,17 +168,41 @@ class Edit:
         right = [one for one in self.branches if is_recomputed or one not in self.recomputed]
         kept = [one for one in self.branches if is_recomputed or one not in self.outdated]
         outlines = [outline for branch in kept for outline in branch.outlines.values()]
+        code: defaultdict[str, list[list[str | None]]] = defaultdict(list)
+        for outline in outlines:
+            if outline.code and outline.code not in code[outline.digest]:
+                code[outline.digest].append(outline.code)
         return Version(
             sorted(digest for branch in right for digest in branch.results),
             sorted(topic for branch in self.branches for topic in branch.sources),
-            sorted({digest for one in outlines for digest in (one.digest, one.without_code)}),
+            sorted({one.digest for one in outlines}),
             _PYTHON,
+            dict(code),
         )
+
+    @property
+    def without_source(self) -> set[str]:
+        """The functions on which lasting rows depend, but whose edits cannot be noticed."""
+        outlines = (outline for branch in self.branches for outline in branch.outlines.values())
+        functions = (code for outline in outlines for code in outline.functions.values())
+        return {name for code in functions for name in code.without_source}
 
     @property
     def stores(self) -> set[str]:
         """The stores that start over."""
         return {name for branch in self.recomputed for name in branch.stores}
+
+
+def _had(version: Version, outline: Outline) -> bool:
+    """Return whether a version had these steps. Code that either side lacks counts as the same."""
+    if outline.digest not in (version.outlines or ()):
+        return False
+    if not outline.code or version.code is None or version.python != _PYTHON:
+        return True
+    return any(
+        all(None in pair or pair[0] == pair[1] for pair in zip(outline.code, code, strict=False))
+        for code in version.code.get(outline.digest, ())
+    )
 
 
 def _causes(

@@ -40,9 +40,10 @@ class Version(NamedTuple):
 
     results: list[str]  # The digests of its tables and aggregates.
     sources: list[str]
-    # The digests of its `Outline`s, and the version of Python that made them. Format 8 has none.
-    outlines: list[str] | None = None
-    python: str = ""
+    outlines: list[str] | None = None  # The digests of its `Outline`s. Format 8 has none.
+    python: str = ""  # The version of Python, on which syntax trees depend.
+    # By digest, the `Outline.code` of the outlines that have it. Format 9 has none.
+    code: dict[str, list[list[str | None]]] | None = None
 
 
 class Output(NamedTuple):

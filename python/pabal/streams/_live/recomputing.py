@@ -18,6 +18,7 @@ from typing import Protocol
 
 from pabal import errors
 from pabal._base.display import progress_line
+from pabal._base.notices import log_once
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal._protocol.descriptions import TopicPartition
@@ -81,7 +82,7 @@ class Recomputation:
                 return
             remove_killed_instances(self._clients, self._id)
             if members := self._clients.member_count(self._id):
-                if self._edit.outdated:  # Otherwise only its topics or Python have changed.
+                if self._edit.outdated:  # Otherwise only its topics have changed.
                     self._refuse(
                         f"{self._id} cannot compute its tables again beside "
                         f"{counted(members, 'other instance')}. Stop all instances first"
@@ -105,6 +106,11 @@ class Recomputation:
 
     def record(self, outputs: dict[str, Output]) -> None:
         """List the version that has started."""
+        if names := self._edit.without_source:
+            log_once(
+                f"{self._id} cannot find the source of {', '.join(sorted(names))}, and takes that "
+                "code to be unchanged. After an edit of it, reset the program."
+            )
         self._listing.set_inferred(self._defined.inferred)
         self._listing.set_followed(self._defined.spellings, self._defined.partitioners)
         self._listing.set_version(self._edit.version(is_recomputed=not self._is_put_off), outputs)
