@@ -14,7 +14,7 @@ from pabal._base.arguments import TopicName, text
 from pabal._client.serializing.frame_values import column_items
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._core import summed
-from pabal._partitioning.count_tables import counts_in
+from pabal._partitioning.counted_keys import counts_in
 from pabal._partitioning.key_counts import Tally, tally, tally_of_counts
 from pabal._partitioning.topic_counts import BYTES, LIMIT, tally_of_topic
 from pabal.tables._reading.scan import Scan

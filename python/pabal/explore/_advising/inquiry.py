@@ -15,7 +15,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import Format, Serializer
-from pabal._partitioning.count_tables import counts_in
+from pabal._partitioning.counted_keys import counts_in
 from pabal._partitioning.dataset import Dataset, dataset_of, decoded, is_text
 from pabal._partitioning.key_counts import Tally
 from pabal._partitioning.key_sources import Weight, listed_weights, tally_of
