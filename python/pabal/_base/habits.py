@@ -105,7 +105,7 @@ LINES = {
             "resize repartition moved_keys moves"
         ),
     },
-    "compare": {f"{_ADVISE}  # compare() compares partitioners.": "by columns"},
+    "compare": {f"{_ADVISE}  # compare() compares partitioners.": "by"},
     "spread": {_SPREAD: "key by column"},
     "Spread": {"spread.hottest": "hot_keys top_keys", f"spread{_SAVE}": "plot"},
     "Growth": {f"growth{_SAVE}": "plot"},

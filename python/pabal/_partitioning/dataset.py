@@ -11,13 +11,13 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pabal._base.guesses import did_you_mean, hint
+from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
+from pabal._base.notices import warn
 from pabal._client.settings import PartitionerName
 from pabal._rows.arrow_types import column_type, pa, pc
 from pabal._rows.frames import library_of
 from pabal.tables._core_columns import write_json
-from pabal.tables._options import FileOptions
 from pabal.tables._reading.frame_reading import FrameReader
 from pabal.tables._reading.held_rows import HeldChunks
 from pabal.tables._writing.chunks import Recipe
@@ -54,6 +54,9 @@ class Dataset:
     unusable: dict[str, str] = field(default_factory=dict)  # Columns, each with the reason.
     live: Live | None = None
     weights: Any = None  # Of each row, if the rows do not count alike.
+    cautions: dict[str, str] = field(default_factory=dict)  # For a column of a file, if it is used.
+    key: tuple[str, ...] = ()  # If the rows were made of counts, and so have nothing else.
+    unread: str = ""  # Why a topic's values are missing, if they are.
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -65,10 +68,14 @@ class Dataset:
         return self.take(rows)
 
     def check(self, name: str, use: str) -> None:
-        """Raise a `ValueError` unless there is such a column."""
+        """Raise a `ValueError` unless there is such a column. Warn if its cells were in doubt."""
+        if caution := self.cautions.pop(name, ""):
+            warn(caution)
         if name in self.unusable:
             raise ValueError(f"cannot use {name!r} for {use}: {self.unusable[name]}")
         if name not in (names := self.sample.column_names):
+            if self.unread:
+                raise ValueError(f"cannot use {name!r} for {use}: {self.unread}")
             way = did_you_mean(name, names) or f"; the columns are {', '.join(names)}"
             raise ValueError(f"there is no column {name!r} for {use}{way}")
 
@@ -121,31 +128,44 @@ class Dataset:
 
 def dataset_of(data: Any, options: Mapping[str, Any], key_names: Iterable[str] = ()) -> Dataset:
     """Return the rows of a frame, a file or an iterable of dicts, with keys as `write` has them."""
-    for name in options.keys() - FileOptions.__annotations__.keys():
-        known = [*FileOptions.__annotations__, "keys", "time", "order", "work", "max_wait"]
-        raise TypeError(f"advise() has no argument {name!r}{hint('advise', name, known)}")
     if is_file := isinstance(data, str | os.PathLike):
         if not (data := Path(data).expanduser()).is_file():
             raise FileNotFoundError(
                 f"there is no file {str(data)!r}; for a topic, pass cluster.topic(name)"
             )
     elif isinstance(data, Mapping):
-        data = pa.table(dict(data))
+        data = _of_columns(data)
     if options or not (is_parquet(data) if is_file else is_frame(data)):
         name = data.name if is_file else "the rows"
         if isinstance(data, Iterable) and not isinstance(data, Sized | IOBase):
             data = list(data)  # Otherwise each row would be a chunk.
-        recipe = Recipe(name)
-        recipe.csv_keys = list(key_names)
+        recipe, cautions = Recipe(name), dict[str, str]()
+        recipe.csv_keys, recipe.caution = list(key_names), cautions.__setitem__
         held = HeldChunks(name, chunks_of(data, recipe, options))
         reader = FrameReader(held, metadata=False)
+        reader.takes_text = True
         reader.learn(held)
-        return Dataset(reader.to_arrow())
+        return Dataset(reader.to_arrow(), unusable=mixed_fields(reader), cautions=cautions)
     if library_of(type(data)) == "polars":
-        return Dataset(data.lazy().collect())
+        frame = data.lazy().collect()
+        objects = [name for name, kind in frame.schema.items() if kind.is_object()]
+        return Dataset(frame.drop(objects), unusable=dict.fromkeys(objects, "it has objects"))
     if library_of(type(data)) == "pandas":
         return _of_pandas(data)
     return Dataset(pa.Table.from_batches(map(_without_views, batches_of(data))))
+
+
+def mixed_fields(reader: FrameReader) -> dict[str, str]:
+    """Return the fields that a reader has taken as text, each with the reason not to use it."""
+    return dict.fromkeys(reader.mixed, "its values have several types; convert them to one")
+
+
+def _of_columns(columns: Mapping[str, Any]) -> Any:
+    try:
+        return pa.table(dict(columns))
+    except pa.ArrowException:  # As rows, a column of several types harms no other.
+        rows = zip(*columns.values(), strict=True)
+        return [dict(zip(columns, row, strict=True)) for row in rows]
 
 
 def is_text(kind: Any) -> bool:

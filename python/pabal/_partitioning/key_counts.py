@@ -7,6 +7,7 @@ import zlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import repeat
 from numbers import Integral
 from typing import Any, NamedTuple
@@ -19,7 +20,16 @@ from pabal._client.settings import PartitionerName
 from pabal._core import summed
 from pabal._partitioning.keys import encoded_keys, key_items
 
-__all__ = ["Origin", "Sends", "Tally", "key_text", "merged", "tally", "tally_of_counts"]
+__all__ = [
+    "Origin",
+    "Sends",
+    "Tally",
+    "key_text",
+    "merged",
+    "sends_of_counts",
+    "tally",
+    "tally_of_counts",
+]
 
 _LONGEST_TEXT, _END_LETTERS = 40, 16
 _MOST_SENDS = 2_000_000  # For counted keys. Beyond this, a send stands for several records.
@@ -72,6 +82,8 @@ class Tally:
         The ``"weight"`` and the ``"size"`` of each row's records, if they were asked for.
     unit : str
         What the weights measure; empty without them.
+    columns : tuple of str
+        The names of the key's columns, if it has any.
     """
 
     keys: list[Any]
@@ -83,6 +95,7 @@ class Tally:
     measures: Mapping[str, list[float]] = field(default_factory=dict, repr=False)
     unit: str = field(default="", repr=False)
     origin: Origin | None = field(default=None, repr=False)
+    columns: tuple[str, ...] = field(default=(), repr=False)
 
 
 def tally(keys: Any, key_serializer: Serializer | Format | None, topic: str) -> Tally:
@@ -171,18 +184,20 @@ def tally_of_counts(
     pairs: list[tuple[Any, int]], key_serializer: Serializer | Format | None, topic: str
 ) -> Tally:
     """Return the tally of keys that are already counted."""
-    keys, counts = [key for key, _ in pairs], [count for _, count in pairs]
+    keys, counts = [key for key, count in pairs if count], [count for _, count in pairs if count]
+    serialized = encoded_keys(keys, key_serializer, topic)
+    return merged(Tally(keys, serialized, counts, topic, partial(sends_of_counts, counts)))
 
-    def sends() -> Sends:
-        step = -(-sum(counts) // _MOST_SENDS)
-        rows, parts = list[int](), list[int]()
-        for row, count in enumerate(counts):
-            whole, rest = divmod(count, step)
-            parts += [step] * whole + [rest] * bool(rest)
-            rows += [row] * (len(parts) - len(rows))
-        return Sends(rows, repeat(None), counts=parts if step > 1 else None)
 
-    return merged(Tally(keys, encoded_keys(keys, key_serializer, topic), counts, topic, sends))
+def sends_of_counts(counts: Sequence[int]) -> Sends:
+    """Return the records of rows that stand for so many each."""
+    step = max(1, -(-sum(counts) // _MOST_SENDS))
+    rows, parts = list[int](), list[int]()
+    for row, count in enumerate(counts):
+        whole, rest = divmod(count, step)
+        parts += [step] * whole + [rest] * bool(rest)
+        rows += [row] * (len(parts) - len(rows))
+    return Sends(rows, repeat(None), counts=parts if step > 1 else None)
 
 
 def merged(found: Tally) -> Tally:

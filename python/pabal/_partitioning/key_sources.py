@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from io import IOBase
 from numbers import Real
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, NamedTuple, TypeIs
 
 from pabal._base.arguments import TopicName, text
-from pabal._client.serializing.frame_values import column_items
+from pabal._client.serializing.frame_values import column_items, is_instance
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._core import summed
+from pabal._partitioning.count_tables import Table, check_whole_key, counts_of, table_of
 from pabal._partitioning.counted_keys import counts_in
 from pabal._partitioning.key_counts import Tally, tally, tally_of_counts
 from pabal._partitioning.topic_counts import BYTES, LIMIT, tally_of_topic
 from pabal.tables._reading.scan import Scan
+from pabal.tables._writing.writing import is_frame
 
-__all__ = ["Key", "Weight", "listed_weights", "tally_of"]
+__all__ = ["Key", "Weight", "is_one", "listed_weights", "tally_of"]
 
 Key = str | Sequence[str] | None
-Weight = str | Iterable[float] | None
+Weight = str | Iterable[float] | Literal[1] | None
 
 
 def tally_of(
@@ -34,31 +37,135 @@ def tally_of(
     *,
     size: str | None = None,
     limit: int = LIMIT,
+    options: Mapping[str, Any] = frozendict(),
 ) -> Tally:
     """Count the records of each key. `pabal.explore.spread` describes the arguments.
 
     A topic is given as its `Scan`. ``size`` is a column with the bytes of each record, or `BYTES`
-    to measure them where the data has values.
+    to measure them where the data has values. ``options`` are those of a file.
     """
-    topic, columns = text(topic, "topic"), _column_names(key)
+    if options and not _is_file(data):
+        raise TypeError(f"{', '.join(options)} can only be given for a file")
     named = {"weight": weight, "size": size}
     measured = {use: name for use, name in named.items() if isinstance(name, str)}
-    if isinstance(data, Scan) and not columns and set(measured.values()) <= {BYTES}:
-        found = tally_of_topic(data, limit, list(measured))
-    elif weight is None and (pairs := counts_in(data, columns)) is not None:
-        found = tally_of_counts(pairs, key_serializer, topic)
-    elif columns or isinstance(data, Scan):
-        from pabal._partitioning.row_counts import tally_of_rows  # It needs pyarrow.
-
-        found = tally_of_rows(data, columns, measured, key_serializer, topic)
+    request = _Request(
+        _column_names(key), weight, measured, key_serializer, text(topic, "topic"), options
+    )
+    if isinstance(data, Iterator) and not isinstance(data, IOBase) and not is_frame(data):
+        data = list(data)
+    if not isinstance(data, Scan):
+        found = request.of_data(data)
+    elif request.columns or not set(measured.values()) <= {BYTES}:
+        found = request.of_rows(data)
     else:
-        _check_keys(data, weight)
-        found = tally(data, key_serializer, topic)
+        found = tally_of_topic(data, limit, list(measured))
     if size not in (None, BYTES) and "size" not in found.measures:
         raise TypeError(f"record_size names the column {size!r}, so pass rows and their key=")
-    if weight is None or isinstance(weight, str):
-        return replace(found, unit=weight or "")
-    return replace(_weighted(found, weight), unit="weight")
+    if isinstance(weight, Iterable) and not isinstance(weight, str):
+        return replace(_weighted(found, weight), unit="weight")
+    return replace(found, unit="" if weight is None or is_one(weight) else weight)
+
+
+def is_one(weight: object) -> TypeIs[int]:
+    """Return whether a weight says that each row is one record. Any other number is refused."""
+    if isinstance(weight, Real) and weight != 1:
+        raise ValueError(f"weight must be a column, a number for each key, or 1; not {weight}")
+    return isinstance(weight, Real)
+
+
+class _Request(NamedTuple):
+    """The arguments that say how data becomes keys."""
+
+    columns: tuple[str, ...]
+    weight: Weight
+    measured: Mapping[str, str]  # The column for each measure.
+    key_serializer: Serializer | Format | None
+    topic: str
+    options: Mapping[str, Any]
+
+    def of_data(self, data: Any) -> Tally:
+        """Return the tally of anything but a topic."""
+        if hasattr(data, "to_frame") and self.columns == (getattr(data, "name", None),):
+            data = data.to_frame()
+        elif is_instance(data, "pandas", "DataFrame") and data.shape[1] == 1 and not self.columns:
+            data = data.iloc[:, 0]
+        if table := table_of(data):
+            return self._of_table(table, data)
+        if (pairs := counts_in(data)) is not None:
+            found = self._of_counts(pairs)
+            return replace(found, columns=self.columns or _index_names(data))
+        if self.columns or _is_file(data) or is_frame(data):
+            return self._of_unread(data)
+        name = getattr(data, "name", None)
+        return replace(self._of_keys(data), columns=(name,) if name and type(name) is str else ())
+
+    def of_rows(self, data: Any) -> Tally:
+        """Return the tally of a topic, or of a table in which each row is a record."""
+        from pabal._partitioning.row_counts import tally_of_rows  # It needs pyarrow.
+
+        found = tally_of_rows(data, self.columns, self.measured, self.key_serializer, self.topic)
+        return replace(found, columns=self.columns)
+
+    def _of_table(self, table: Table, data: Any) -> Tally:
+        may_be_counts = self.weight is None or not (self.columns or self._has_named_weight)
+        if may_be_counts and (counts := counts_of(table, self.columns)):
+            pairs = list(zip(table.keys(counts.key), counts.records, strict=True))
+            return replace(self._of_counts(pairs), columns=counts.key)
+        if self.columns:
+            return self.of_rows(data)
+        if not self._has_named_weight:
+            check_whole_key(table, table.names)
+        return replace(self._of_keys(data), columns=tuple(table.names))
+
+    def _of_unread(self, data: Any) -> Tally:
+        """Returns the tally of a file, a lazy frame, or rows that are objects."""
+        from pabal._partitioning.dataset import dataset_of  # It needs pyarrow.
+
+        rows = dataset_of(data, self.options, self.columns)
+        table = table_of(rows.frame)
+        if self.columns or not table:
+            return self._of_table(table, rows) if table else self.of_rows(rows)
+        counts = counts_of(table, ()) if self.weight is None else None
+        if not counts and table.names[1:]:
+            raise TypeError(
+                f"name the column that is the key as key=; the columns are {', '.join(table.names)}"
+            )
+        # The cells of a file's key keep their spelling, so it is read again.
+        keyed = self._replace(columns=counts.key if counts else tuple(table.names))
+        return keyed.of_data(data if _is_file(data) else rows.frame)
+
+    def _of_counts(self, pairs: list[tuple[Any, int]]) -> Tally:
+        if self.weight is not None:
+            raise TypeError("counted keys take no weight: multiply each count by its key's weight")
+        return tally_of_counts(pairs, self.key_serializer, self.topic)
+
+    def _of_keys(self, keys: Any) -> Tally:
+        if isinstance(self.weight, str):
+            raise TypeError(
+                f"weight names the column {self.weight!r}, so pass rows and their key=; with a "
+                "list of keys, weight takes a number for each"
+            )
+        if isinstance(keys, Mapping):
+            raise TypeError(
+                "a dict has the number of records for each key; for a dict of columns, name one "
+                "as key="
+            )
+        return tally(keys, self.key_serializer, self.topic)
+
+    @property
+    def _has_named_weight(self) -> bool:
+        return isinstance(self.weight, str) or is_one(self.weight)
+
+
+def _is_file(data: object) -> bool:
+    return isinstance(data, os.PathLike) or (
+        isinstance(data, str) and bool(Path(data).suffix or os.path.isfile(data))
+    )
+
+
+def _index_names(counts: Any) -> tuple[str, ...]:
+    names = counts.index.names if is_instance(counts, "pandas", "Series") else ()
+    return tuple(map(str, names)) if all(names) else ()
 
 
 def _column_names(key: Key) -> tuple[str, ...]:
@@ -66,22 +173,6 @@ def _column_names(key: Key) -> tuple[str, ...]:
     if (key is not None and not names) or not all(isinstance(name, str) for name in names):
         raise TypeError(f"key must be the name of a column or a list of names, not {key!r:.60}")
     return tuple(dict.fromkeys(map(str, names)))
-
-
-def _check_keys(data: object, weight: Weight) -> None:
-    if isinstance(data, os.PathLike) or (isinstance(data, str) and Path(data).suffix):
-        raise TypeError(f"name the column of {data} that is the key, as in key='customer'")
-    if isinstance(weight, str):
-        raise TypeError(
-            f"weight names the column {weight!r}, so pass rows and their key=; with a list of "
-            "keys, weight takes a number for each"
-        )
-    if weight is not None and counts_in(data) is not None:
-        raise TypeError("counted keys take no weight: multiply each count by its key's weight")
-    if isinstance(data, Mapping):
-        raise TypeError(
-            "a dict has the number of records for each key; for a dict of columns, name one as key="
-        )
 
 
 def listed_weights(given: Iterable[float], count: int, *, is_topic: bool) -> list[float]:

@@ -12,7 +12,7 @@ from pabal._base.arguments import whole
 from pabal._client.producing.partitioners import MAX_COUNT, check_partitioner, key_partitioner
 from pabal._client.settings import Partitioner, PartitionerName
 from pabal._core import summed
-from pabal._partitioning.key_counts import Sends, Tally
+from pabal._partitioning.key_counts import Origin, Sends, Tally
 
 __all__ = [
     "Choice",
@@ -46,6 +46,7 @@ class Placed(NamedTuple):
     is_read: bool = False  # Whether the keys are from a topic, where `keys` tells them apart.
     is_sampled: bool = False
     may_split: bool = False  # Whether a key may have several rows.
+    columns: tuple[str, ...] = ()
 
     @property
     def loads(self) -> Sequence[float]:
@@ -118,13 +119,16 @@ def by_row(found: Tally, count: int, partitioner: Choice) -> Placed:
     if chosen is None:
         chosen = origin.partitioner if origin else "java"
     name, homes = partitioner_name(chosen), list[int | None]()
+    keys, serialized = found.keys, found.serialized
     if origin and origin.has_own_keys and partitioner is None and count == origin.partition_count:
         name, homes = "", list(origin.homes)
+        if _scatters_empty_key(origin, serialized):
+            keys, serialized = ([one or None for one in own] for own in (keys, serialized))
     elif not callable(chosen):
         homes = _core.partitions_for(found.serialized, count, key_partitioner(chosen))
     return Placed(
-        found.keys,
-        found.serialized,
+        keys,
+        serialized,
         found.counts,
         found.measures,
         homes,
@@ -135,7 +139,13 @@ def by_row(found: Tally, count: int, partitioner: Choice) -> Placed:
         found.unit,
         is_read=origin is not None,
         is_sampled=origin is not None and origin.is_sampled,
+        columns=found.columns,
     )
+
+
+def _scatters_empty_key(origin: Origin, keys: list[Any]) -> bool:
+    """librdkafka treats the empty key as no key. Without other keys, no hash can be told."""
+    return origin.partitioner == "librdkafka" or (not any(keys) and keys.count(b"") > 1)
 
 
 def called(found: Tally, sends: Sends, count: int, function: Partitioner) -> list[int | None]:

@@ -8,6 +8,7 @@ from typing import Any
 
 from pabal._client.serializing.frame_values import is_instance
 from pabal._client.serializing.serializers import Format, Serializer
+from pabal._partitioning.count_tables import table_of
 from pabal._partitioning.dataset import Dataset, dataset_of, decoded, distinct_rows, is_text, np
 from pabal._partitioning.key_counts import Origin, Sends, Tally, merged
 from pabal._partitioning.topic_counts import BYTES, key_values
@@ -29,13 +30,16 @@ def tally_of_rows(
 ) -> Tally:
     """Return the tally. ``measured`` has the column for each of its measures.
 
-    Without ``columns``, the data is a topic and the keys are its own.
+    The data may also be a `Dataset`. Without ``columns``, it is a topic and the keys are its own.
     """
+    narrow = data
     if isinstance(data, Scan):
         data.locate()
         rows, topic = sample_of(data, len(data.ranges)), data.topic
+    elif isinstance(data, Dataset):
+        rows = data
     else:
-        rows = dataset_of(_narrowed(data, [*columns, *measured.values()]), {}, columns)
+        rows = dataset_of(narrow := _narrowed(data, [*columns, *measured.values()]), {}, columns)
     if not len(rows):
         origin = Origin(len(data.ranges), "java", [], False) if isinstance(data, Scan) else None
         empty: dict[str, list[float]] = {use: [] for use in measured}
@@ -56,7 +60,7 @@ def tally_of_rows(
         each |= {use: each[use] + lengths for use, name in measured.items() if name == BYTES}
 
     def sends() -> Sends:
-        whole = rows if live or not _is_pandas(data) else dataset_of(data, {}, columns)
+        whole = rows if narrow is data else dataset_of(data, {}, columns)
         numbers = {use: own.tolist() for use, own in each.items()}
         return Sends(codes.tolist(), whole.values(), numbers)
 
@@ -74,15 +78,18 @@ def tally_of_rows(
     return found if is_plain and not key_serializer else merged(found)
 
 
-def _is_pandas(data: object) -> bool:
-    return is_instance(data, "pandas", "DataFrame")
-
-
 def _narrowed(data: Any, names: list[str]) -> Any:
-    """Leaves out the columns of pandas that are not needed, since each would be converted."""
-    if _is_pandas(data) and set(names) <= set(data.columns):
-        return data[list(dict.fromkeys(names))]
-    return data
+    """Leaves out the fields that are not needed, since each would be converted."""
+    table, names = table_of(data), list(dict.fromkeys(names))
+    if not table or not set(names) <= set(table.names):
+        return data
+    if isinstance(data, list | tuple):
+        return [{name: row.get(name) for name in names} for row in data]
+    if isinstance(data, Mapping):
+        return {name: data[name] for name in names}
+    if is_instance(data, "pandas", "DataFrame"):
+        return data[names] if set(names) <= set(data.columns) else data
+    return data.select(names)
 
 
 def _table(rows: Dataset, columns: tuple[str, ...]) -> Any:

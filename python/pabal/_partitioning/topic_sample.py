@@ -8,7 +8,7 @@ from typing import Any
 from pabal._base.display import percent
 from pabal._client.serializing.serializers import SerializationError
 from pabal._keys.placement import explain
-from pabal._partitioning.dataset import Dataset, Live, np
+from pabal._partitioning.dataset import Dataset, Live, mixed_fields, np
 from pabal._partitioning.sampling import newest_share, offset_count
 from pabal._rows.arrow_types import pa, pc
 from pabal.tables._reading.frame_reading import FrameReader
@@ -28,15 +28,17 @@ def sample_of(whole: Scan, partitions: int) -> Dataset:
     scan, records = _affordable(whole, _MOST_RECORDS)
     if not records:
         return Dataset(pa.table({}))
-    notes = []
+    notes, unusable, unread = [], {}, ""
     try:
         reader = FrameReader(scan, metadata=False)
+        reader.takes_text = True
         reader.learn(scan)
+        unusable = mixed_fields(reader)
         if len(records) * (width := len(reader.row_type.columns)) > _MOST_CELLS:
             scan, records = _affordable(whole, _MOST_CELLS // width)
         records, fields = _with_fields(records, reader, scan)
     except SerializationError as error:
-        fields = pa.table({})
+        fields, unread = pa.table({}), str(error)
         notes.append(f"Only the present key was tried, because {error}.")
     if scan.ranges != whole.ranges:
         notes.append(
@@ -72,7 +74,7 @@ def sample_of(whole: Scan, partitions: int) -> Dataset:
         scan.ranges != whole.ranges,
         misplacement,
     )
-    return Dataset(pa.table(columns), notes, live=live)
+    return Dataset(pa.table(columns), notes, unusable, live, unread=unread)
 
 
 def _with_fields(records: Any, reader: FrameReader, scan: Scan) -> tuple[Any, Any]:

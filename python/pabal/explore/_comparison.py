@@ -9,12 +9,12 @@ from functools import partial, reduce
 from itertools import compress, cycle, repeat
 from operator import ne, or_
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from pabal import _core
 from pabal._base.arguments import GroupName, TopicName, items
 from pabal._base.display import COLORS, aligned, html_table, legend_below, percent, plot_axes
-from pabal._base.guesses import checking_keywords, guiding
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.serializers import Format, Serializer
@@ -29,8 +29,9 @@ from pabal._partitioning.placing import count_of, place
 from pabal._partitioning.reports import saved_as
 from pabal._partitioning.svg import escaped, in_page
 from pabal.cluster._topic import Topic
-from pabal.explore._live_topics import readable
+from pabal.explore._live_topics import check_file_options, readable
 from pabal.explore._pairing import KEYS_SHOWN, pairing_of
+from pabal.tables._options import FileOptions
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -189,7 +190,6 @@ class Comparison:
         ]
 
 
-@checking_keywords
 def compare(
     keys: object,
     partitions: Any = None,
@@ -207,6 +207,7 @@ def compare(
     group: GroupName | None = None,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
+    **options: Unpack[FileOptions],
 ) -> Comparison:
     """Return the keys that get different partitions from different clients, or in two topics.
 
@@ -215,7 +216,7 @@ def compare(
 
     Parameters
     ----------
-    keys, partitions, key, weight, key_serializer, topic
+    keys, partitions, key, weight, key_serializer, topic, **options
         As for `spread`. For two topics, the first two arguments are the topics.
     partitioners : iterable, or mapping
         Two or more names from `pabal.explore`, or callables. A mapping gives them labels.
@@ -233,9 +234,11 @@ def compare(
          AA        1     3             3           3
     (empty)        1     3             3         any  differs
     """
+    check_file_options(compare, options)
     if isinstance(partitions, Spread | Topic):
-        if weight is not None or key_serializer is not None:
-            raise TypeError("for two topics, pass weight and key_serializer to spread() of each")
+        if weight is not None or key_serializer is not None or options:
+            names = ", ".join(options) or "weight and key_serializer"
+            raise TypeError(f"for two topics, pass {names} to spread() of each")
         return Comparison(*pairing_of(keys, partitions, key, consumers, assignor, group))
     if consumers or assignor or group:
         raise TypeError(
@@ -254,7 +257,7 @@ def compare(
             raise ValueError("partitioners has a name twice: give them labels with a dict")
     if len(partitioners) <= 1:
         raise ValueError(f"partitioners must name two or more, not {list(partitioners)}")
-    tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
+    tallied = tally_of(readable(keys), key, weight, key_serializer, topic, options=options)
     count = count_of(tallied, partitions)
     # Clients that hash alike are worked out once.
     rules = {

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from pabal._base.guesses import checking_keywords
+import os
+from collections.abc import Callable, Iterable
+from inspect import signature
+from typing import Unpack
+
+from pabal._base.guesses import refuse_keyword
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
 from pabal._partitioning.backlogs import TO_THE_END
@@ -10,11 +15,11 @@ from pabal._partitioning.examination import LIMIT, Examination, examination_of, 
 from pabal._partitioning.key_sources import Key, Weight, tally_of
 from pabal._partitioning.placing import count_of, place
 from pabal.cluster._topic import Topic, admin_of, scan_of
+from pabal.tables._options import FileOptions
 
-__all__ = ["examine", "readable"]
+__all__ = ["check_file_options", "examine", "readable"]
 
 
-@checking_keywords
 def examine(
     topic: object,
     partitions: int | None = None,
@@ -24,6 +29,7 @@ def examine(
     partitioner: PartitionerName | Partitioner | None = None,
     key_serializer: Serializer | Format | None = None,
     limit: int = LIMIT,
+    **options: Unpack[FileOptions],
 ) -> Examination:
     """Find a topic's hot keys, its partitioner, and the keys that lie in several partitions.
 
@@ -37,7 +43,7 @@ def examine(
     partitions : int, optional
         A new total. The result then has the groups with unread records of keys that would move.
         For other data than a topic, it is the number of partitions.
-    key, weight, key_serializer
+    key, weight, key_serializer, **options
         As for `spread`. With ``key``, it shows whether the records with equal fields lie together.
     partitioner : str or callable, optional
         That of the producers from now on; by default the one that is found, or else ``"java"``.
@@ -54,13 +60,22 @@ def examine(
     The placement fits CRC-32. That is the default of librdkafka and confluent-kafka.
     No key lies in several partitions.
     """
-    if isinstance(topic, Topic):
+    check_file_options(examine, options)
+    if isinstance(topic, Topic) and not options:
         scan = scan_of(topic, TO_THE_END.copy())
         return examination_of(admin_of(topic), scan, partitions, partitioner, limit, key, weight)
-    if isinstance(topic, str) and key is None:
-        raise TypeError("topic must be a cluster.topic(name), not str; a file needs key=")
-    tallied = tally_of(topic, key, weight, key_serializer)
+    if isinstance(topic, str) and key is None and not os.path.isfile(topic):
+        raise TypeError("topic must be a cluster.topic(name), not str")
+    tallied = tally_of(topic, key, weight, key_serializer, options=options)
     return examined(tallied, place(tallied, count_of(tallied, partitions), partitioner))
+
+
+def check_file_options(function: Callable[..., object], options: Iterable[str]) -> None:
+    """Raise a `TypeError` for a keyword that is neither the function's nor an option of files."""
+    for name in options:
+        if name not in (known := FileOptions.__annotations__):
+            own = [one for one in signature(function).parameters if one != "options"]
+            refuse_keyword(function.__name__, name, [*own, *known])
 
 
 def readable(data: object) -> object:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import Unpack
 
 from pabal._base.arguments import TopicName, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.producing.partitioners import MAX_COUNT
@@ -21,14 +21,14 @@ from pabal._partitioning.placing import Placed, count_of, place
 from pabal._partitioning.topic_counts import BYTES
 from pabal.cluster._racks import rack_names
 from pabal.cluster._topic import Topic, admin_of
-from pabal.explore._live_topics import readable
+from pabal.explore._live_topics import check_file_options, readable
+from pabal.tables._options import FileOptions
 
 __all__ = ["add_partitions", "spread"]
 
 _MOST_BROKERS = 1000
 
 
-@checking_keywords
 def spread(
     keys: object,
     partitions: int | None = None,
@@ -46,6 +46,7 @@ def spread(
     record_size: float | str | None = None,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
+    **options: Unpack[FileOptions],
 ) -> Spread:
     """Count the records of each partition, and the load of each consumer and broker.
 
@@ -53,14 +54,16 @@ def spread(
     ----------
     keys : iterable, frame, path or Topic
         A key for each record, as for `partitions_for`; or counted keys, such as a dict or
-        ``value_counts()``; or with ``key``, a frame, dicts or a file; or a topic.
+        ``value_counts()``; or a frame, dicts or a file; or a topic. A table is counts if it has
+        nothing but its key and a column ``count``, ``len`` or ``proportion``.
     partitions : int
         Their number. Without it and ``partitioner``, a topic's keys stay where they are.
     key : str or list of str, optional
         The column that is the key, or several. For a topic, these are fields of its values.
     weight : str or iterable of float, optional
         The column with each record's cost or size, or a number for each key in a list.
-        ``"bytes"`` measures the records. Without a weight, all records count alike.
+        ``"bytes"`` measures the records. Without a weight, all records count alike. ``1`` says
+        so for a table that has a column such as ``count``.
     partitioner : str or callable, optional
         A client from the list in `pabal.explore`; by default that of the topic, or else ``"java"``.
         A callable is called for each record, as by a producer. Its value is None if the data has
@@ -82,6 +85,8 @@ def spread(
         records are measured, and rows as JSON.
     key_serializer, topic
         As for `partitions_for`.
+    **options
+        `pabal.tables.FileOptions` for a file, such as ``encoding``.
 
     Examples
     --------
@@ -95,6 +100,7 @@ def spread(
     >>> spread({"AA": 90, "B6": 10}, partitions=6, consumers=3).idle_members
     ('consumer 3',)
     """
+    check_file_options(spread, options)
     has_cluster = brokers is not None or (rate is not None and isinstance(keys, Topic))
     if brokers is None and (
         racks is not None or replicas is not None or (rate and not has_cluster)
@@ -103,7 +109,8 @@ def spread(
     if rate is None and (retention is not None or record_size is not None):
         raise TypeError("retention and record_size need the records per second: pass rate= too")
     column = (record_size or BYTES) if rate and isinstance(record_size, str | None) else None
-    tallied = tally_of(readable(keys), key, weight, key_serializer, topic, size=column)
+    data = readable(keys)
+    tallied = tally_of(data, key, weight, key_serializer, topic, size=column, options=options)
     placed = place(tallied, count_of(tallied, partitions), partitioner)
     found, notes = spread_of(placed), []
     if placed.is_sampled:
@@ -130,7 +137,6 @@ def spread(
     return with_plan(found, Plan(placed, group, layout, tuple(notes)))
 
 
-@checking_keywords
 def add_partitions(
     keys: object,
     before: int | None = None,
@@ -141,6 +147,7 @@ def add_partitions(
     partitioner: PartitionerName | Partitioner | None = None,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
+    **options: Unpack[FileOptions],
 ) -> Growth:
     """Return the keys that move when a topic grows from ``before`` to ``after`` partitions.
 
@@ -156,10 +163,11 @@ def add_partitions(
       4 of 5 records have such a key (80%)
       skew 1.20 → 1.80
     """
+    check_file_options(add_partitions, options)
     if after is None:
         raise TypeError("add_partitions() needs the new number of partitions, as in after=24")
     after = whole(after, "after", 1, MAX_COUNT)
-    tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
+    tallied = tally_of(readable(keys), key, weight, key_serializer, topic, options=options)
     return growth_of(tallied, count_of(tallied, before, "before"), after, partitioner)
 
 

@@ -8,10 +8,10 @@ from datetime import date
 from itertools import cycle, repeat
 from numbers import Number
 from random import Random
+from typing import Unpack
 from uuid import UUID
 
 from pabal._base.arguments import TopicName, whole
-from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
@@ -23,7 +23,8 @@ from pabal._partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal._partitioning.members import AssignorName, assigned, member_name
 from pabal._partitioning.picture import Picture
 from pabal._partitioning.placing import Choice, Placed, by_row, called, count_of, regrouped
-from pabal.explore._live_topics import readable
+from pabal.explore._live_topics import check_file_options, readable
+from pabal.tables._options import FileOptions
 
 __all__ = ["sketch", "sketch_of"]
 
@@ -31,7 +32,6 @@ _MOST_PARTITIONS = 100_000
 _RECORDS_PER_BATCH = 1200  # Of about 100 bytes each, with the default batch_size.
 
 
-@checking_keywords
 def sketch(
     keys: object,
     partitions: int | None = None,
@@ -44,6 +44,7 @@ def sketch(
     read: int = 0,
     key_serializer: Serializer | Format | None = None,
     topic: TopicName = "topic",
+    **options: Unpack[FileOptions],
 ) -> Picture:
     """Draw where records with these keys would lie, and which consumer would read them.
 
@@ -56,6 +57,8 @@ def sketch(
         As for `spread`, which also adds up the load of each consumer.
     read : int
         How many records each consumer has had time to read, from its partitions in turn.
+    **options
+        `pabal.tables.FileOptions` for a file.
 
     Examples
     --------
@@ -65,7 +68,8 @@ def sketch(
     0          1        ████          0:UA            consumer 1  at 1, lag 0
     1          3        ████████████  0:AA 1:DL 2:AA  consumer 2  at 1, lag 2
     """
-    tallied = tally_of(readable(keys), key, weight, key_serializer, topic)
+    check_file_options(sketch, options)
+    tallied = tally_of(readable(keys), key, weight, key_serializer, topic, options=options)
     return sketch_of(tallied, count_of(tallied, partitions), partitioner, consumers, assignor, read)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Unpack
 
 from pabal._base.arguments import TopicName
 from pabal._base.libraries import library
@@ -14,8 +14,9 @@ from pabal._partitioning.members import AssignorName
 from pabal._partitioning.picture import Picture
 from pabal._partitioning.placing import partitioner_name
 from pabal.explore._controls import Controls
-from pabal.explore._live_topics import readable
+from pabal.explore._live_topics import check_file_options, readable
 from pabal.explore._sketches import sketch_of
+from pabal.tables._options import FileOptions
 
 __all__ = ["Playground"]
 
@@ -60,9 +61,11 @@ class Playground(Controls):
         read: int = 0,
         key_serializer: Serializer | Format | None = None,
         topic: TopicName = "topic",
+        **options: Unpack[FileOptions],
     ) -> None:
+        check_file_options(Playground, options)
         widgets = library("ipywidgets", "ipywidgets")
-        self._keys = tally_of(readable(keys), key, weight, key_serializer, topic)
+        self._keys = tally_of(readable(keys), key, weight, key_serializer, topic, options=options)
         self._assignor = assignor
         # This checks the arguments, which a slider would silently move into its range.
         self._sketch(partitions, partitioner=partitioner, consumers=consumers, read=read)

@@ -89,7 +89,6 @@ def test_advice_uses_the_partitions_that_a_function_fills():
         PANDAS.tenant.value_counts().reset_index(),
         PANDAS.tenant.value_counts().reset_index()[["count", "tenant"]],
         PANDAS.tenant.value_counts().to_frame(),
-        PANDAS.groupby("tenant", as_index=False).size(),
         pd.Series(Counter(KEYS)),
         POLARS["tenant"].value_counts(normalize=True),
         pa.array(KEYS).value_counts(),
@@ -108,6 +107,8 @@ def test_counts_and_shares_are_not_keys(counts):
         POLARS.group_by("tenant").agg(orders=pl.len()),
         PANDAS.rename(columns={"cents": "order_id"}).groupby("tenant").order_id.count(),
         Counter(KEYS).most_common(),
+        PANDAS.groupby("tenant", as_index=False).size(),
+        PANDAS.tenant.value_counts(True).mul(100).round(1).reset_index(name="percent"),
     ],
 )
 def test_numbers_that_may_be_counts_or_keys_are_refused(counts):

@@ -20,8 +20,10 @@ from pabal._partitioning.key_drawing import draw_keys
 from pabal._partitioning.key_sources import Key, Weight
 from pabal._partitioning.reports import saved_as
 from pabal._partitioning.svg import escaped, in_page
+from pabal.cluster._topic import Topic
 from pabal.explore._advising.results import Chart, HotKey, Option, Replay, key_name, wait_text
 from pabal.explore._controls import Controls
+from pabal.explore._live_topics import check_file_options
 
 if TYPE_CHECKING:
     from pabal.explore._advising.inquiry import Inquiry
@@ -60,8 +62,8 @@ def advise(
     Parameters
     ----------
     data : frame, path, iterable of dict or Topic
-        What `pabal.Topic.write` takes, or keys as for `spread`, which become the column ``key``.
-        Of a large topic, the newest records are read.
+        What `pabal.Topic.write` takes, or keys or counts as for `spread`. Those that are not a
+        table become the column ``key``. Of a large topic, the newest records are read.
     keys : list, optional
         The columns to compare; a list among them is one key of several columns. By default, the
         plausible columns. The present key of a topic is always tried.
@@ -135,11 +137,15 @@ def advise(
     )
     counts = inquiry.counts_of(partitions)
     rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
+    if not isinstance(data, Topic):
+        check_file_options(advise, options)
     rows, is_encoded = inquiry.data_of(
-        data, options, keys, weight, key_serializer, topic_name(topic)
+        data, options, keys, order, weight, key_serializer, topic_name(topic)
     )
     if is_encoded:
-        keys, key_serializer = ["key"], None
+        keys, order, key_serializer = ["key"], order and "key", None
+    elif rows.key and keys is None and order is None:
+        keys = [rows.key]
     time = None if time is None else key_columns.columns_of(time, rows, "the time")
     name = name or (rows.live.partitioner if rows.live else "java")
     arriving = arrivals.arrivals_of(rows, time, rate)

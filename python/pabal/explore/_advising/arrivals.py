@@ -115,6 +115,7 @@ def _likeliest(data: Dataset) -> Columns:
         with suppress(ValueError):
             if data.sample[name].null_count < len(data.sample) and _unit(data.sample[name]):
                 names.append(name)
+    names = [name for name in names if name not in data.unusable]
     if names[1:]:
         raise ValueError(
             f"several columns have times ({', '.join(names)}): name that of the arrival as time="

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -15,10 +16,12 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import Format, Serializer
+from pabal._partitioning.count_tables import counts_of as counts_of_table
+from pabal._partitioning.count_tables import table_of
 from pabal._partitioning.counted_keys import counts_in
 from pabal._partitioning.dataset import Dataset, dataset_of, decoded, is_text
-from pabal._partitioning.key_counts import Tally
-from pabal._partitioning.key_sources import Weight, listed_weights, tally_of
+from pabal._partitioning.key_counts import Tally, sends_of_counts
+from pabal._partitioning.key_sources import Weight, is_one, listed_weights, tally_of
 from pabal._partitioning.row_counts import numbers_of
 from pabal._partitioning.topic_sample import sample_of
 from pabal._rows.arrow_types import pa
@@ -39,6 +42,7 @@ _FEWEST_RECORDS = 100
 _FEWEST_PERIODS = 5
 _SHORTEST_DAY = 23 * 3600 * SECOND
 _QUEUED_RECORDS = 50  # The default wait allows for so many, or chance would decide the answer.
+_ONLY_KEYS = "The data has only keys, so the size of a record is that of its key."
 _TOPIC_OPTIONS = (
     "since",
     "until",
@@ -200,6 +204,7 @@ def data_of(
     given: object,
     options: Any,
     keys: object,
+    order: object,
     weight: Weight,
     key_serializer: Serializer | Format | None,
     topic: str,
@@ -207,31 +212,46 @@ def data_of(
     """Return the rows, and whether they have only the bytes of keys, as the column ``key``."""
     if isinstance(given, Iterator) and not isinstance(given, IOBase) and not is_frame(given):
         given = list(given)
-    named = _names_in(keys)
-    is_counted = (weight is None or not is_frame(given)) and _is_counted(given, named)
-    if is_counted or (keys is None and _has_only_keys(given)):
-        found = tally_of(given, named or None, weight, key_serializer, topic)
-        return _of_keys(found), True
+    named = list(dict.fromkeys(_names_in([keys, order])))
     if isinstance(given, Topic):
         for name in options.keys() - set(_TOPIC_OPTIONS):
             raise TypeError(
                 f"advise() has no argument {name!r}; a topic takes {', '.join(_TOPIC_OPTIONS)}"
             )
         data = sample_of(scan_of(given, options), given.partitions)
+    elif counts_in(given) is not None or _has_only_keys(given):
+        found = tally_of(given, None, weight, key_serializer, topic, options=options)
+        return _of_keys(found), True
     else:
-        data = dataset_of(given, options, _names_in(keys))
+        data = dataset_of(given, options, named)
+        if weight is None and (counted := _of_counts(data, named)):
+            columns = counted.frame.column_names
+            if not named and isinstance(given, str | os.PathLike):  # A key keeps its spelling.
+                counted = _of_counts(dataset_of(given, options, columns), columns) or counted
+            return counted, False
     if not len(data):
         raise ValueError(" ".join(["the data has no rows to advise on.", *data.notes]))
     if isinstance(weight, str):
         data.weights = numbers_of(data, weight, "weight")
-    elif weight is not None:
+    elif weight is not None and not is_one(weight):
         data.weights = np.array(listed_weights(weight, len(data), is_topic=bool(data.live)), float)
     return data, False
 
 
-def _is_counted(given: object, named: list[str]) -> bool:
-    """Without a named key, the rows of a frame are records, whatever their columns are."""
-    return bool(named or not is_frame(given)) and counts_in(given, named) is not None
+def _of_counts(data: Dataset, named: list[str]) -> Dataset | None:
+    """Returns a row for each record, or for each of a sample, if the table is one of counts."""
+    if not (table := table_of(data.frame)) or not (counts := counts_of_table(table, named)):
+        return None
+    if not named and counts.key[1:]:
+        raise ValueError(
+            f"the table may be counts of the key {list(counts.key)}: pass that as key=, or pass "
+            "weight=1 if each row is one record"
+        )
+    if not (rows := sends_of_counts(counts.records).rows):
+        raise ValueError("the data has no keys to advise on")
+    return Dataset(
+        data.take(np.array(rows), counts.key), [_ONLY_KEYS], data.unusable, key=counts.key
+    )
 
 
 def _has_only_keys(given: Any) -> bool:
@@ -246,10 +266,9 @@ def _of_keys(found: Tally) -> Dataset:
     if not found.keys:
         raise ValueError("the data has no keys to advise on")
     keys = pa.array(list(map(key_bytes, found.serialized)), pa.large_binary())
-    notes = ["The data has only keys, so the size of a record is that of its key."]
     sends = found.sends()
     weights = np.array(sends.measures["weight"], float) if found.unit else None
-    return Dataset(pa.table({"key": keys.take(pa.array(sends.rows))}), notes, weights=weights)
+    return Dataset(pa.table({"key": keys.take(sends.rows)}), [_ONLY_KEYS], weights=weights)
 
 
 def _names_in(keys: object) -> list[str]:

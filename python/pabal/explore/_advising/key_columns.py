@@ -36,7 +36,8 @@ def plausible(data: Dataset, time: Columns) -> tuple[list[Columns], list[str]]:
     for name in data.sample.column_names:
         if name in time or (data.live and name in (data.live.key, data.live.timestamp)):
             continue
-        if reason := _objection(column := decoded(data.sample[name])):
+        column = decoded(data.sample[name])
+        if reason := "several types" if name in data.unusable else _objection(column):
             omitted[reason].append(name)
         else:
             (texts if is_text(column.type) else numbers).append((-len(column.unique()), name))

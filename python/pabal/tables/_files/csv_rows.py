@@ -289,12 +289,17 @@ class CsvRows(FileRows):
         return write
 
     def notes(self) -> list[str]:
+        return [*self.file_notes(), *self.column_notes().values()]
+
+    def file_notes(self) -> list[str]:
         short = f"line {self._short_line} lacks its last cells, which are taken as null"
         return [
             *(self.layout.notes if self.layout else ()),
             *([short] if self._short_line else ()),
-            *(f"column {name} {one.note}" for name, one in self.columns.items() if one.note),
         ]
+
+    def column_notes(self) -> dict[str, str]:
+        return {name: f"column {name} {one.note}" for name, one in self.columns.items() if one.note}
 
 
 def _sample(reader: LineReader, count: int) -> tuple[list[str], bool]:

@@ -142,8 +142,10 @@ def _chunks_of_csv(
     path: Path, reader: LineReader, form: CsvFormat, recipe: Recipe
 ) -> Iterator[Chunk]:
     table, kinds, batches = read_csv(reader, form, recipe.csv_keys)
-    for note in table.notes():
+    for note in table.file_notes():
         warn(f"{path}: {note}")
+    for name, note in table.column_notes().items():
+        recipe.caution(name, f"{path}: {note}")
     if not any(table.kinds().values()):
         warn(f"{path} has no values")
     types = {name: type_named(kind) for name, kind in kinds.items()}

@@ -109,6 +109,8 @@ class Recipe:
             self.key_fields = list(map(str, names))
         # The columns of a CSV file that are read as keys; None if any may be one.
         self.csv_keys = None if callable(key) else self.key_fields
+        # Gets a column's name and a doubt about its cells. A caller may not use every column.
+        self.caution: Callable[[str, str], None] = lambda _column, message: warn(message)
 
     def warn_once(self, message: str) -> None:
         """Warn of something that may hold for every row."""
