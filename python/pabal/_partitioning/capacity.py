@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import batched
 from numbers import Real
 from typing import NamedTuple
 
@@ -53,6 +54,7 @@ class Layout(NamedTuple):
     bytes_per_second: float | None = None
     retention: float | None = None  # In seconds.
     lost: frozenset[int] = frozenset()
+    is_planned: bool = False  # Otherwise a topic has these replicas.
 
     @property
     def surviving(self) -> tuple[tuple[int, ...], ...]:
@@ -86,6 +88,21 @@ class Layout(NamedTuple):
             for share, own in zip(self.shares, self.surviving, strict=True)
         )
 
+    @property
+    def busiest_shares_on_kafka(self) -> tuple[float, float] | None:
+        """Bounds on the busiest leader's share, if Kafka's placement has simple ones.
+
+        Unless there are several racks with several brokers, each broker leads one partition of each
+        round, and a round has as many partitions as there are brokers.
+        """
+        count = len(self.racks)
+        if len(set(self.racks.values())) not in (1, count):
+            return None
+        rounds = list(batched(self.shares, count, strict=False))
+        lowest = [min(shares) if len(shares) == count else 0 for shares in rounds]
+        gain = max(max(shares) - least for shares, least in zip(rounds, lowest, strict=True))
+        return max(sum(self.shares) / count, sum(lowest) + gain), sum(map(max, rounds))
+
     def share_of(self, partitions: Iterable[int]) -> float:
         """Return the share of the traffic that these partitions have."""
         return sum(self.shares[index] for index in partitions)
@@ -112,7 +129,9 @@ def planned_layout(shares: Sequence[float], racks: Sequence[str], replicas: int 
     starts = range(_TRIED_STARTS if len(set(Counter(racks).values())) > 1 else 1)
     tried = (_core.plan_replicas(list(racks), len(shares), factor, seed) for seed in starts)
     named = {broker: rack or None for broker, rack in enumerate(racks)}
-    layouts = (Layout(named, tuple(map(tuple, placed)), shares) for placed in tried)
+    layouts = (
+        Layout(named, tuple(map(tuple, placed)), shares, is_planned=True) for placed in tried
+    )
     return max(layouts, key=lambda layout: max(one.share for one in layout.brokers))
 
 

@@ -9,12 +9,12 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._base.arguments import BrokerId, broker_ids
-from pabal._base.display import html_table, size_text, text_table
+from pabal._base.display import html_table, percent, size_text, text_table
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._partitioning.capacity import BrokerLoad, Layout
 from pabal._partitioning.drawn import Drawn, above_table, with_fillings
-from pabal._partitioning.filling import MOST_KEYS, Filling, amount_text, filling_from
+from pabal._partitioning.filling import FEW_BARS, MOST_KEYS, Filling, amount_text, filling_from
 from pabal._partitioning.flow_drawing import FlowBars
 from pabal._partitioning.flow_words import (
     cluster_findings,
@@ -29,14 +29,15 @@ from pabal._partitioning.key_drawing import LAG, WIDTH, KeyBars, summary_of
 from pabal._partitioning.key_words import share_text
 from pabal._partitioning.members import GroupPlan, MemberLoad, Rebalance
 from pabal._partitioning.placing import Placed
+from pabal._partitioning.ranking import ranking_of
 from pabal._partitioning.sheet import Sheet
 from pabal._partitioning.skew import HOT, is_hot_key, skew_of
+from pabal._partitioning.subjects import subject_of
 
 __all__ = ["HOT", "Plan", "Spread", "is_hot_key", "plan_of", "skew_of", "spread_of", "with_plan"]
 
 _HOTTEST_SHOWN = 5  # At most `MOST_KEYS`.
 _BAR_CHARACTERS = 30
-_BARS_ABOVE_FLOW = 8  # The partitions that are drawn if members or brokers follow.
 
 
 class Plan(NamedTuple):
@@ -46,6 +47,7 @@ class Plan(NamedTuple):
     group: GroupPlan | None = None
     layout: Layout | None = None
     notes: tuple[str, ...] = ()
+    losses: tuple[str, ...] = ()  # The brokers and racks that `without` was given, in words.
 
 
 class _Planned(Drawn):
@@ -124,6 +126,21 @@ class Spread(_Planned):
         return tuple(member.name for member in self.members if not member.load)
 
     @property
+    def lag_growth(self) -> dict[str, float]:
+        """The consumers that fall behind, each with its records per second, the fastest first.
+
+        It needs ``consumers``, ``work`` and ``rate``.
+        """
+        if not (group := plan_of(self).group) or not (group.pace and group.pace.rate):
+            raise ValueError("this spread has no lag: pass consumers=, work= and rate= to spread()")
+        return group.lag_growth
+
+    @property
+    def highest_rate(self) -> float | None:
+        """The most records per second with which all consumers keep up; None without ``work``."""
+        return group.highest_rate if (group := plan_of(self).group) else None
+
+    @property
     def joining(self) -> Rebalance | None:
         """What one more consumer does: the partitions ``moved``, and the ``members`` afterwards.
 
@@ -149,7 +166,7 @@ class Spread(_Planned):
     def without(
         self, *, broker: BrokerId | Iterable[BrokerId] | None = None, rack: str | None = None
     ) -> Spread:
-        """Return the same topic after the loss of brokers or of a rack.
+        """Return the same topic after the loss of brokers or of a rack. It shows only the brokers.
 
         Examples
         --------
@@ -170,16 +187,24 @@ class Spread(_Planned):
         if rack is not None and not layout.in_rack(rack):
             racks = listed(dict.fromkeys(filter(None, layout.racks.values())))
             raise ValueError(f"there is no rack {rack!r}; the racks are {racks or 'not named'}")
-        lost += [] if rack is None else layout.in_rack(rack)
-        return with_plan(self, plan._replace(layout=layout.without(lost)))
+        names = [f"broker{'s' * bool(lost[1:])} {listed(lost)}"] if lost else []
+        if rack is not None:
+            lost += layout.in_rack(rack)
+            names.append(f"rack {rack}")
+        changed = plan._replace(layout=layout.without(lost), losses=(*plan.losses, *names))
+        return with_plan(self, changed)
 
     @property
     def svg(self) -> str:
         """The drawing as SVG."""
         plan, filling = plan_of(self), self._filling()
+        if plan.losses and plan.layout:
+            sheet = Sheet(self._headline(), "", WIDTH, filling.subject)
+            (flow := FlowBars(sheet, filling)).add_brokers(plan.layout)
+            return sheet.finished(flow.legend)
         keys = counted(self._key_count(), "key", commas=True)
         title = keys if any(self.keys) or not self.scattered else "scattered"
-        sheet = Sheet(title, summary_of(filling), WIDTH)
+        sheet = Sheet(title, summary_of(filling), WIDTH, filling.subject)
         bars = KeyBars(sheet, self._with_carriers(filling))
         bars.add_verdict()
         bars.add_rows()
@@ -192,7 +217,16 @@ class Spread(_Planned):
         return sheet.finished([*plan.notes, *legend, *flow.legend])
 
     def __str__(self) -> str:
-        lines, plan = [self._headline()], plan_of(self)
+        plan = plan_of(self)
+        lines = [self._headline(), *([] if plan.losses else self._key_lines())]
+        for (finding, figures), columns, rows, findings in self._flow_tables():
+            lines += ["", f"{finding}. {figures}".strip(), text_table(columns, rows), *findings]
+        return "\n".join([*lines, *plan.notes, self._filling().subject]).rstrip()
+
+    __repr__ = __str__
+
+    def _key_lines(self) -> list[str]:
+        lines = []
         for partition, bar in enumerate(self._bars()):
             records = counted(self.counts[partition], "record", commas=True)
             keys = counted(self.keys[partition], "key", commas=True)
@@ -201,26 +235,20 @@ class Spread(_Planned):
         figure = "{0:,}" if self.key_count is None else "{0:,} in partition {1}"
         if hot := ", ".join(f"{key_text(key)} ({figure.format(*at)})" for key, *at in self.hottest):
             lines.append(f"hottest keys: {hot}")
-        for (finding, figures), columns, rows, findings in self._flow_tables():
-            lines += ["", f"{finding}. {figures}".strip(), text_table(columns, rows), *findings]
-        return "\n".join([*lines, *plan.notes])
-
-    __repr__ = __str__
+        return lines
 
     def _repr_html_(self) -> str:
-        tables = [html_table(self._headline(), self._columns(), self._rows(), self._lengths())]
+        tables = []
+        if not plan_of(self).losses:
+            tables = [html_table(self._headline(), self._columns(), self._rows(), self._lengths())]
         tables += [html_table(title, *table) for (title, _), *table, _ in self._flow_tables()]
         return above_table(self.svg, "".join(tables))
 
     def _flow_tables(self) -> Iterator[tuple[Any, ...]]:
         """Yields the verdict, the columns, the rows and the findings of members and brokers."""
-        _, group, layout, _ = plan_of(self)
-        if group:
-            rows = [
-                [one.name, share_text(one.share), listed(one.partitions) or "-"]
-                for one in self.members
-            ]
-            columns = ["member", "load", "partitions"]
+        _, group, layout, _, losses = plan_of(self)
+        if group and not losses:
+            columns, rows = _member_table(group)
             yield group_verdict(group), columns, rows, group_findings(group)
         if layout:
             rows = [_broker_row(one) for one in self.brokers]
@@ -237,7 +265,7 @@ class Spread(_Planned):
             bar._replace(
                 reader=readers.get(bar.partition, ""), progress=leaders.get(bar.partition, "")
             )
-            for bar in filling.bars[:_BARS_ABOVE_FLOW]
+            for bar in filling.bars[:FEW_BARS]
         )
         return filling._replace(bars=tuple(bars))
 
@@ -273,12 +301,26 @@ class Spread(_Planned):
         return ["█" * round(length * _BAR_CHARACTERS) for length in self._lengths()]
 
     def _headline(self) -> str:
+        if losses := plan_of(self).losses:
+            return f"Without {' and '.join(losses)}"
         scattered = f" ({self.scattered:,} scattered)" if self.scattered else ""
         return (
             f"{counted(self.records, 'record', commas=True)}{scattered}, "
             f"{counted(self._key_count(), 'key', commas=True)}, "
             f"{counted(self.partitions, 'partition')}: skew {self.skew:.2f}, {self.idle} idle"
         )
+
+
+def _member_table(group: GroupPlan) -> tuple[list[str], list[list[str]]]:
+    pace, behind = group.pace if group.pace and group.pace.rate else None, group.lag_growth
+    rows = []
+    for one in group.members:
+        row = [one.name, share_text(one.share)]
+        if pace:
+            growth = behind.get(one.name)
+            row += [percent(pace.usage(one.share)), f"+{amount_text(growth)}/s" if growth else "-"]
+        rows.append([*row, listed(one.partitions) or "-"])
+    return ["member", "load", *(["busy", "lag"] if pace else []), "partitions"], rows
 
 
 def _broker_row(one: BrokerLoad) -> list[str]:
@@ -326,5 +368,12 @@ def spread_of(placed: Placed) -> Spread:
         None if key_count == sum(keys) else key_count,
     )
     entries = [(placed.keys[at], placed.identities[at], loads[at], at, places[at]) for at in rows]
-    filling = filling_from(sums, keys, entries)
-    return with_fillings(found, filling._replace(scattered_count=rest, unit=placed.unit))
+    filling = filling_from(sums, keys, entries)._replace(
+        scattered_count=rest,
+        unit=placed.unit,
+        ranking=ranking_of(
+            (placed.keys, placed.identities, loads), places, may_split=placed.may_split
+        ),
+        subject=subject_of(placed),
+    )
+    return with_fillings(found, filling)

@@ -35,7 +35,8 @@ class Drawn:
     def save(self, path: str | os.PathLike[str], *more: object) -> Path:
         """Write the drawing to an SVG file, or a report to an HTML file, and return its path.
 
-        A report goes on with ``more``: other results, data frames, and paragraphs of text.
+        A report goes on with ``more``: other results, data frames, charts of matplotlib, and
+        paragraphs of text. A paragraph that begins with ``"# "`` is a heading.
 
         Examples
         --------

@@ -16,6 +16,8 @@ __all__ = [
     "Bar",
     "Filling",
     "KeyPart",
+    "RankedKey",
+    "Ranking",
     "amount_text",
     "bar_of",
     "filling_from",
@@ -51,6 +53,21 @@ class Bar(NamedTuple):
     lag: int = 0
 
 
+class RankedKey(NamedTuple):
+    """A key with its records in all its partitions."""
+
+    part: KeyPart
+    partitions: tuple[int, ...]
+
+
+class Ranking(NamedTuple):
+    """The largest keys of all partitions, whether these are drawn or not."""
+
+    keys: tuple[RankedKey, ...]  # The largest first, with every hot key that is known.
+    estimated: frozenset[int] = frozenset()  # The partitions that were sampled.
+    unread: int = 0  # The records of the fullest partition whose keys are unknown.
+
+
 class Filling(NamedTuple):
     """All partitions' sizes, and the bars of those that are drawn, from top to bottom."""
 
@@ -61,6 +78,8 @@ class Filling(NamedTuple):
     sample_count: int = 0  # The records from which keys are estimated, if any are.
     is_chosen: bool = False  # Whether the user has named the partitions to draw.
     unit: str = ""  # What the numbers measure, if they are weights instead of records.
+    ranking: Ranking | None = None  # None if only the keys of the bars are known.
+    subject: str = ""  # The topic, the key and the partitioner, in words.
 
     @property
     def records(self) -> int:

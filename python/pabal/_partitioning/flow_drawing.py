@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from pabal._base.display import WARNING_COLOR, size_text
+from pabal._base.display import WARNING_COLOR, percent, size_text
 from pabal._base.plurals import counted
 from pabal._partitioning.capacity import Layout
-from pabal._partitioning.filling import Bar, Filling
+from pabal._partitioning.filling import Bar, Filling, amount_text
 from pabal._partitioning.flow_words import (
     cluster_findings,
     cluster_verdict,
@@ -18,7 +18,7 @@ from pabal._partitioning.flow_words import (
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.key_row import BAR_HEIGHT, OTHERS_OPACITY, TEXT_SIZE, hatching
 from pabal._partitioning.key_words import KeyWords, share_text
-from pabal._partitioning.labels import shortened
+from pabal._partitioning.labels import distinct_labels
 from pabal._partitioning.members import GroupPlan
 from pabal._partitioning.sheet import MARGIN, SMALL, Sheet
 from pabal._partitioning.svg import BLUE, INK, box, caption, escaped, key_color, label, line, pixels
@@ -28,6 +28,7 @@ __all__ = ["FlowBars"]
 # Lengths are in pixels.
 _LEFT, _MIDDLE, _ROW_HEIGHT, _GAP = 108, 20, BAR_HEIGHT + 6, 10
 _SHARE_WIDTH, _TRAFFIC_WIDTH, _DISK_WIDTH = 50, 108, 72
+_USAGE_WIDTH, _RACK_COLUMNS = 76, 15
 _MOST_ROWS = 16
 _DOMINANT = 1 / 3  # A key with this much of a partition gives it its name and color.
 
@@ -49,10 +50,13 @@ class FlowBars:
         self._add_verdict(*group_verdict(group))
         sheet, total = self._sheet, sum(loads) or 1
         shares = [load / total for load in loads]
-        members = sorted(group.members, key=lambda one: -one.load)
-        scale = (self._edge - _SHARE_WIDTH - _LEFT) / (members[0].share or 1)
+        members, behind = sorted(group.members, key=lambda one: -one.load), group.lag_growth
+        pace = group.pace if group.pace and group.pace.rate else None
+        usage = _USAGE_WIDTH * bool(pace)
+        scale = (self._edge - usage - _SHARE_WIDTH - _LEFT) / (members[0].share or 1)
         even = _LEFT + scale / len(members) if members[1:] and members[0].load else None
-        sheet.add(18, caption(MARGIN, 11, "member", SMALL), self._heading(0, "load"))
+        headings = [caption(MARGIN, 11, "member", SMALL), self._heading(usage, "load")]
+        sheet.add(18, *headings, self._heading(0, "busy") if pace else "")
         for member in members[:_MOST_ROWS]:
             parts = list(self._partitions(member.partitions, shares, scale, group.joining.moved))
             if not member.load:
@@ -61,8 +65,14 @@ class FlowBars:
             if even:
                 ends = (even, BAR_HEIGHT - 2), (even, _ROW_HEIGHT + 2)
                 parts.append(line(ends, INK, stroke_opacity=0.65))
+            if pace:
+                busy, growth = pace.usage(member.share), behind.get(member.name)
+                parts.append(self._figure(0, 14 if growth else _MIDDLE, percent(busy)))
+                if growth:
+                    width = scale * member.share
+                    parts += self._excess(_LEFT + width / busy, _LEFT + width, growth)
             name = label(MARGIN, _MIDDLE, member.name, TEXT_SIZE, font_weight=600)
-            share = self._figure(0, _MIDDLE, share_text(member.share))
+            share = self._figure(usage, _MIDDLE, share_text(member.share))
             sheet.add(_ROW_HEIGHT, '<g class="member">', name, *parts, share, "</g>")
         self._add_rest([one.share for one in members[_MOST_ROWS:]], "member")
         self._add_findings(group_findings(group))
@@ -71,6 +81,13 @@ class FlowBars:
             "number of their other keys. A tick marks the even share. "
             f"Hatched partitions move if {group.joining.member} joins."
         )
+        if behind:
+            self.legend.append("The orange line below a bar is the work that its member cannot do.")
+
+    def _excess(self, left: float, right: float, growth: float) -> Iterator[str]:
+        yield box(left, BAR_HEIGHT, max(1.5, right - left - 1), 3.5, WARNING_COLOR, 1, rx=1)
+        text = f"lag +{amount_text(growth)}/s"
+        yield label(self._edge, 27, text, SMALL, text_anchor="end", fill=WARNING_COLOR)
 
     def add_brokers(self, layout: Layout) -> None:
         """Add the busiest brokers by rack, each with the partitions that it leads and follows."""
@@ -81,14 +98,16 @@ class FlowBars:
         held = {one.broker: layout.share_of([*one.leads, *one.follows]) for one in ranked}
         room = self._edge - disk - traffic - _SHARE_WIDTH - _LEFT
         scale = room / (max(held.values(), default=0) or 1)
-        headings = [caption(MARGIN, 11, "broker", SMALL), self._heading(disk + traffic, "leads")]
+        racks = distinct_labels([one.rack for one in ranked if one.rack], _RACK_COLUMNS)
+        headings = [caption(MARGIN, 11, "broker, rack" if racks else "broker", SMALL)]
+        headings.append(self._heading(disk + traffic, "leads"))
         headings += [self._heading(disk, "traffic")] if traffic else []
         sheet.add(18, *headings, self._heading(0, "disk") if disk else "")
         for one in sorted(ranked[:_MOST_ROWS], key=lambda one: (one.rack or "", one.broker)):
             name, y = f"broker {one.broker}", 14 if one.rack else _MIDDLE
             parts = [label(MARGIN, y, name, TEXT_SIZE, font_weight=600)]
             if one.rack:
-                parts.append(caption(MARGIN, 27, shortened(f"rack {one.rack}", 13), SMALL))
+                parts.append(caption(MARGIN, 27, racks[one.rack], SMALL))
             parts += self._partitions(one.leads, layout.shares, scale)
             x, width = _LEFT + scale * one.share, scale * (held[one.broker] - one.share)
             parts += _followed(x, width, len(one.follows))

@@ -67,10 +67,9 @@ class Growth(Drawn):
     def svg(self) -> str:
         """The drawing as SVG."""
         keys, records = percent(self.moved_keys_share), percent(self.moved_records_share)
-        sheet = Sheet(
-            self._headline(), f"{keys} of the keys move, with {records} of the records", WIDTH
-        )
         fillings = self._fillings or (self.before._filling(), self.after._filling())
+        summary = f"{keys} of the keys move, with {records} of the records"
+        sheet = Sheet(self._headline(), summary, WIDTH, fillings[1].subject)
         most = max(max(filling.counts) for filling in fillings)
         notes = [_HATCHING] * bool(self._moves.count)
         for side, filling in zip(("Before", "After"), fillings, strict=True):

@@ -28,7 +28,7 @@ _WEDGE_STEPS = 64
 
 def draw_keys(title: str, filling: Filling, summary: str = "") -> str:
     """Return the SVG document for one filling."""
-    sheet = Sheet(title, summary or summary_of(filling), WIDTH)
+    sheet = Sheet(title, summary or summary_of(filling), WIDTH, filling.subject)
     bars = KeyBars(sheet, filling)
     bars.add_verdict()
     bars.add_rows()
@@ -76,7 +76,7 @@ class KeyBars:
             sheet.add(_ROW_HEIGHT, '<g class="partition">', *self._row(bar), "</g>")
         drawn = {bar.partition for bar in bars}
         if rest := [count for index, count in enumerate(filling.counts) if index not in drawn]:
-            sheet.add(_ROW_HEIGHT, *self._wedge(sorted(rest, reverse=True)))
+            self._add_wedge(sorted(rest, reverse=True))
         if scattered := filling.scattered_count:
             is_known = sum(part.records for part in filling.scattered) == scattered
             keys = filling.scattered if is_known else ()
@@ -138,24 +138,25 @@ class KeyBars:
         if bar.partition >= 0:
             yield self._even_line(BAR_HEIGHT - 2 if row.covers_line else 0, _ROW_HEIGHT)
 
-    def _wedge(self, counts: list[int]) -> Iterator[str]:
+    def _add_wedge(self, counts: list[int]) -> None:
         """Draws many partitions as thin bars without gaps, the fullest first."""
         axis, steps = self._axis, counts[:: -(-len(counts) // _WEDGE_STEPS)]
         height, outline = BAR_HEIGHT / len(steps), []
         for index, count in enumerate(steps):
             x = _LEFT + axis.scale * count
             outline += [(x, index * height), (x, (index + 1) * height)]
-        yield polygon([(_LEFT, 0), *outline, (_LEFT, BAR_HEIGHT)], INK, 2 * OTHERS_OPACITY)
-        yield caption(_LEFT - _COLUMN_GAP, _MIDDLE, "the rest", TEXT_SIZE, text_anchor="end")
-        yield label(self._edge, _MIDDLE, amount_text(sum(counts)), TEXT_SIZE, text_anchor="end")
+        self._sheet.add(
+            BAR_HEIGHT,
+            polygon([(_LEFT, 0), *outline, (_LEFT, BAR_HEIGHT)], INK, 2 * OTHERS_OPACITY),
+            caption(_LEFT - _COLUMN_GAP, _MIDDLE, "the rest", TEXT_SIZE, text_anchor="end"),
+            label(self._edge, _MIDDLE, amount_text(sum(counts)), TEXT_SIZE, text_anchor="end"),
+            self._even_line(0, BAR_HEIGHT),
+        )
         sizes = " to ".join(dict.fromkeys(map(amount_text, (counts[-1], counts[0]))))
         sizes += "" if self._filling.unit else " records"
-        name, each = counted(len(counts), "partition", commas=True), f"{sizes} each"
-        width, x = pixels(each, TEXT_SIZE), max(outline[0][0], axis.even) + 6
-        x = x if x + width < axis.right else _LEFT + 6
-        yield caption(x, 14, name, TEXT_SIZE)
-        yield caption(x, 27, each if counts[0] else self._words.emptiness, SMALL)
-        yield self._even_line(0, 2 if x < axis.even < x + width else BAR_HEIGHT)
+        each = f"{sizes} each" if counts[0] else self._words.emptiness
+        name = counted(len(counts), "partition", commas=True)
+        self._sheet.add(20, caption(_LEFT, 13, f"{name}: {each}", SMALL))
 
 
 def _reader_lines(bar: Bar) -> tuple[str, str]:

@@ -10,9 +10,10 @@ from contextlib import suppress
 
 from pabal._base.display import percent, printable
 from pabal._base.plurals import counted
-from pabal._partitioning.filling import Bar, Filling, KeyPart
+from pabal._partitioning.filling import Bar, Filling, KeyPart, RankedKey
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.labels import distinct_labels
+from pabal._partitioning.ranking import ranking_of_bars
 from pabal._partitioning.skew import HOT, is_hot_key
 
 __all__ = ["NAME_COLUMNS", "KeyWords", "key_label", "others_text", "share_text"]
@@ -31,7 +32,9 @@ class KeyWords:
 
     def __init__(self, filling: Filling) -> None:
         self._filling, self._total = filling, filling.records
-        parts = [*filling.scattered, *(part for bar in filling.bars for part in bar.keys)]
+        self._ranking = filling.ranking or ranking_of_bars(filling.bars, filling.counts)
+        parts = [one.part for one in self._ranking.keys[:1]]
+        parts += [*filling.scattered, *(part for bar in filling.bars for part in bar.keys)]
         labels = {part.serialized: _label_of(part) for part in parts}
         uses = Counter(labels.values())
         self._labels = {
@@ -57,8 +60,11 @@ class KeyWords:
 
     def share(self, records: int, bar: Bar) -> str:
         """Return the share that some records of a bar have of all records."""
+        return self._share(records, is_estimated=bar.key_count is None and bar.is_read)
+
+    def _share(self, records: int, *, is_estimated: bool) -> str:
         share = records / self._total
-        if bar.key_count is not None or not bar.is_read:
+        if not is_estimated:
             return share_text(share)
         return f"≈{share:.{0 if share >= 0.0095 else 1}%}" if share >= 0.001 else "<0.1%"
 
@@ -117,9 +123,14 @@ class KeyWords:
             return None
         where, other = f"partition {bar.partition}", self._other_hot(busy)
         # More partitions would separate the keys, but leave the hottest one's partition too full.
-        is_hottest = all(part.records <= largest for part, _ in self._ranked())
+        is_hottest = all(
+            one.part.records <= largest or _is_same(one.part, busy[0]) for one in self._ranking.keys
+        )
         if busy[1:] and not (is_hottest and largest > max(self._even_share, 2.5 * busy[1].records)):
-            texts = [self._with_share(part, bar) for part in busy[:_MOST_LISTED]]
+            texts = [
+                self._with_share(part, self.share(part.records, bar))
+                for part in busy[:_MOST_LISTED]
+            ]
             texts += [f"{len(busy) - _MOST_LISTED} more"] * (len(busy) > _MOST_LISTED)
             listed = f"{', '.join(texts[:-1])} and {texts[-1]}"
             return f"{len(busy)} busy keys collide in {where}", f"They are {listed}. {other}"
@@ -137,42 +148,52 @@ class KeyWords:
             )
         return f"The {'hot ' * self._is_hot(part)}key {self.name(part)} fills {where}", figures
 
-    def _ranked(self) -> list[tuple[KeyPart, Bar]]:
-        parts = [(part, bar) for bar in self._filling.bars for part in bar.keys]
-        real = [(part, bar) for part, bar in parts if part.serialized is not None]
-        return sorted(real, key=lambda pair: -pair[0].records)
-
     def _largest(self) -> str:
-        for part, bar in self._ranked()[:1]:
-            if self._is_split(part):
-                return f"The key {self.name(part)} lies in several partitions."
-            if part.records > 1:
-                where = f", in partition {bar.partition}" * (len(self._filling.counts) > 1)
-                return f"The largest key is {self._with_share(part, bar)}{where}."
+        for key in self._ranking.keys[:1]:
+            if key.partitions[1:]:
+                return f"The key {self.name(key.part)} lies in several partitions."
+            if key.part.records > max(1, self._ranking.unread):
+                return f"The largest key is {self._located(key)}."
         return ""
 
     def _other_hot(self, named: Sequence[KeyPart]) -> str:
         """Mentions the hot keys besides those that the verdict has named."""
-        ranked, known = self._ranked(), {part.serialized for part in named}
-        hot = [(at, bar) for at, bar in ranked if self._is_hot(at) and at.serialized not in known]
-        if hot and hot[0] == ranked[0] and not self._is_split(hot[0][0]):
-            part, bar = hot[0]
-            return (
-                f"The hottest key is {self._with_share(part, bar)}, in partition {bar.partition}."
-            )
-        count = len({part.serialized for part, _ in hot})
-        return f"{counted(count, 'other key is', 'other keys are')} hot." if count else ""
+        ranked, known = self._ranking.keys, {part.serialized for part in named}
+        hot = [one for one in ranked if self._is_hot(one.part) and one.part.serialized not in known]
+        if not hot:
+            return ""
+        unread = self._ranking.unread
+        if hot[0] == ranked[0] and not hot[0].partitions[1:] and hot[0].part.records > unread:
+            return f"The hottest key is {self._located(hot[0])}."
+        bound = "At least " * is_hot_key(unread, self._total, len(self._filling.counts))
+        return f"{bound}{counted(len(hot), 'other key is', 'other keys are')} hot."
 
     def _is_split(self, part: KeyPart) -> bool:
-        return sum(other.serialized == part.serialized for other, _ in self._ranked()) > 1
+        homes = {
+            at for one in self._ranking.keys if _is_same(one.part, part) for at in one.partitions
+        }
+        homes |= {
+            bar.partition for bar in self._filling.bars for one in bar.keys if _is_same(one, part)
+        }
+        return len(homes) > 1
 
     def _is_hot(self, part: KeyPart) -> bool:
         return is_hot_key(part.records, self._total, len(self._filling.counts))
 
-    def _with_share(self, part: KeyPart, bar: Bar) -> str:
+    def _located(self, key: RankedKey) -> str:
+        (partition,) = key.partitions
+        share = self._share(key.part.records, is_estimated=partition in self._ranking.estimated)
+        where = f", in partition {partition}" * (len(self._filling.counts) > 1)
+        return f"{self._with_share(key.part, share)}{where}"
+
+    def _with_share(self, part: KeyPart, share: str) -> str:
         name = self.name(part, _LISTED_COLUMNS)
         name = f"“{name}”" if "," in name else name
-        return f"{name} ({self.share(part.records, bar)})"
+        return f"{name} ({share})"
+
+
+def _is_same(one: KeyPart, other: KeyPart) -> bool:
+    return one.serialized == other.serialized
 
 
 def others_text(bar: Bar, named_count: int) -> str:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Literal, NamedTuple, get_args
 
 from pabal import _core
 from pabal._base.arguments import whole
+from pabal._partitioning.pace import Pace
 
 __all__ = [
+    "WITHOUT_HISTORY",
     "AssignorName",
     "GroupPlan",
     "MemberLoad",
@@ -16,6 +19,7 @@ __all__ = [
     "assigned",
     "group_of",
     "member_name",
+    "readers",
     "rebalanced",
 ]
 
@@ -26,7 +30,7 @@ Assignment = dict[str, list[tuple[str, int]]]  # By member id, in whose order as
 _MOST_MEMBERS = 100_000
 _ONE_BY_ONE = 32  # So many members join one after another. Any others start together.
 _MOST_CHANGES = 32  # That are tried to find the fewest and the most moves.
-_WITHOUT_HISTORY = ("range", "roundrobin")
+WITHOUT_HISTORY = ("range", "roundrobin")
 
 
 class MemberLoad(NamedTuple):
@@ -68,6 +72,32 @@ class GroupPlan(NamedTuple):
     joining: Rebalance
     leaving: Rebalance | None  # None if there is only one member.
     busiest_shares: tuple[float, float]  # The bounds for any order in which the members join.
+    pace: Pace | None = None
+    record_shares: Sequence[float] = ()  # Of each partition, if there is a pace.
+
+    @property
+    def highest_rate(self) -> float | None:
+        """The most records per second with which every member keeps up."""
+        return self.pace.highest_rate(max(one.share for one in self.members)) if self.pace else None
+
+    @property
+    def lag_growth(self) -> dict[str, float]:
+        """The members that fall behind, each with its records per second, the fastest first."""
+        if (pace := self.pace) is None:
+            return {}
+        growths = (
+            (one.name, pace.lag_growth(one.share, self.record_share(one))) for one in self.members
+        )
+        return {name: growth for name, growth in sorted(growths, key=lambda at: -at[1]) if growth}
+
+    def record_share(self, member: MemberLoad) -> float:
+        """Return the share of all records that a member gets."""
+        return sum(self.record_shares[index] for index in member.partitions)
+
+    def at_pace(self, pace: Pace, records: Sequence[float]) -> GroupPlan:
+        """Return the same group at work, for partitions with so many records."""
+        total = sum(records) or 1
+        return self._replace(pace=pace, record_shares=[count / total for count in records])
 
 
 def rebalanced(assignor: str, topics: Mapping[str, int], before: Assignment) -> Assignment:
@@ -91,11 +121,25 @@ def assigned(assignor: str, topics: Mapping[str, int], consumers: int) -> Assign
     if assignor not in (names := get_args(AssignorName)):
         raise ValueError(f"assignor must be one of {', '.join(names)}; not {assignor!r}")
     count = whole(consumers, "consumers", 0, _MOST_MEMBERS)
-    first = count if assignor in _WITHOUT_HISTORY else count - _ONE_BY_ONE
+    first = count if assignor in WITHOUT_HISTORY else count - _ONE_BY_ONE
     group: Assignment = {_id(index): [] for index in range(first - 1)}
     for index in range(len(group), count):
         group = rebalanced(assignor, topics, group | {_id(index): []})
     return group
+
+
+@lru_cache(maxsize=256)
+def readers(assignor: str, partitions: int, consumers: int) -> tuple[int, ...]:
+    """Return for each partition of one topic the index of its member.
+
+    Examples
+    --------
+    >>> readers("range", 5, 2)
+    (0, 0, 0, 1, 1)
+    """
+    group = assigned(assignor, {"": partitions}, consumers)
+    found = {index: int(member) for member, own in group.items() for _, index in own}
+    return tuple(found[index] for index in range(partitions))
 
 
 def member_name(member_id: str) -> str:
@@ -159,7 +203,7 @@ def _busiest(
     loads: Sequence[float], members: Sequence[MemberLoad], assignor: str
 ) -> tuple[float, float]:
     """A sticky assignor gives all members equally many partitions, but any of them."""
-    if assignor in _WITHOUT_HISTORY or not sum(loads):
+    if assignor in WITHOUT_HISTORY or not sum(loads):
         return (share := max(member.share for member in members)), share
     rising, total = sorted(loads), sum(loads)
     sizes = [len(member.partitions) for member in members]

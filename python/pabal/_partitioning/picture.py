@@ -100,7 +100,8 @@ class Picture(Drawn):
         """Returns a sheet that begins with the keys of each partition, and their legend."""
         if self.group is not None:
             filling = filling._replace(bars=tuple(map(self._with_reader, filling.bars)))
-        bars = KeyBars(sheet := Sheet(self.title, summary_of(filling), WIDTH), filling)
+        sheet = Sheet(self.title, summary_of(filling), WIDTH, filling.subject)
+        bars = KeyBars(sheet, filling)
         bars.add_verdict()
         bars.add_rows()
         return sheet, list(bars.legend())

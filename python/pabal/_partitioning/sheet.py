@@ -15,15 +15,18 @@ SMALL = 11  # The size of the smallest text.
 
 
 class Sheet:
-    """A drawing that grows downwards. Without a title, it begins with its first row."""
+    """A drawing that grows downwards. Without a title, it begins with its first row.
 
-    def __init__(self, title: str, summary: str, width: int) -> None:
+    The ``subject`` stands below the title.
+    """
+
+    def __init__(self, title: str, summary: str, width: int, subject: str = "") -> None:
         self.width = width
         self._description = f"{title}: {summary}" if title else summary
         self._parts: list[str] = []
         self._y = 0
         if title:
-            title = shortened(title, 36)
+            title = shortened(title, 36 if summary else 56)
             is_long = pixels(title, 17) + pixels(summary, 13) > width - 2 * MARGIN
             where = f'x="{MARGIN}" dy="18"' if is_long else 'dx="10"'
             self._y = 54 if is_long else 36
@@ -31,6 +34,10 @@ class Sheet:
                 f'<text x="{MARGIN}" y="22" font-size="13"><tspan font-size="15" font-weight="600">'
                 f"{escaped(title)}</tspan><tspan {where}>{escaped(summary)}</tspan></text>"
             )
+        if subject:
+            self._y -= 6
+            self.add_text(subject, 12)
+            self._y += 8
 
     def add(self, height: int, *parts: str) -> None:
         """Append a row."""

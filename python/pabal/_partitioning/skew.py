@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-__all__ = ["HOT", "is_hot_key", "skew_of"]
+__all__ = ["HOT", "MOST_HOT_KEYS", "is_hot_key", "skew_of"]
 
 # A partition with this multiple of the mean is drawn as hot.
 HOT = 1.5
+MOST_HOT_KEYS = 100
 
 
 def is_hot_key(records: float, total: float, partitions: int) -> bool:
@@ -15,7 +16,7 @@ def is_hot_key(records: float, total: float, partitions: int) -> bool:
 
     Without these bounds, no key would be hot in one partition, and every key in very many.
     """
-    return records > 1 and records * min(max(partitions, 4), 100) > total
+    return records > 1 and records * min(max(partitions, 4), MOST_HOT_KEYS) > total
 
 
 def skew_of(counts: Sequence[float], scattered: int = 0) -> float:

@@ -17,11 +17,12 @@ from pabal._client.requests.offsets import Span
 from pabal._client.requests.results import Results
 from pabal._client.requests.sending import UNREACHABLE
 from pabal._partitioning.drawn import with_fillings
-from pabal._partitioning.filling import Filling
+from pabal._partitioning.filling import Bar, Filling
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.key_sample import KeySample
 from pabal._partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal._partitioning.picture import Picture
+from pabal._partitioning.ranking import ranking_of_bars
 from pabal._partitioning.replica_picture import ANSWER_SECONDS, Brokers, most_notable
 from pabal._protocol.descriptions import (
     GroupDescription,
@@ -128,20 +129,32 @@ def _with_keys(
     """Adds which keys fill the partitions, if the picture cannot show all records."""
     if picture.offline or not is_crowded(picture.counts):
         return picture
-    lanes = [picture.lanes[index] for index in picture.shown]
+    # The other partitions have a sample of their own, so that they take nothing from the bars.
+    sample, others = KeySample(), sorted(set(range(len(picture.lanes))) - set(picture.shown))
+    bars = _bars(sample, client, topic, [picture.lanes[index] for index in picture.shown])
+    undrawn = _bars(KeySample(), client, topic, [picture.lanes[index] for index in others])
+    counts = dict(enumerate(picture.counts)) | {bar.partition: bar.records for bar in bars}
+    filling = Filling(
+        tuple(counts.values()),
+        bars,
+        sample_count=sample.size(bars),
+        is_chosen=is_chosen,
+        ranking=ranking_of_bars(bars + undrawn, picture.counts),
+    )
+    return with_fillings(picture, filling)
+
+
+def _bars(
+    sample: KeySample, client: Client, topic: TopicDescription, lanes: list[Lane]
+) -> tuple[Bar, ...]:
+    """Reads the keys of these lanes, and returns their bars, the fullest first."""
     spans = {lane.partition: range(lane.start, lane.end) for lane in lanes}
-    sample = KeySample()
     sample.read(client, topic, spans)
     found = (
         sample.bar(lane.partition, spans[lane.partition], lane.records, is_counted=lane.is_exact)
         for lane in lanes
     )
-    bars = tuple(sorted(found, key=lambda bar: -bar.records))
-    counts = dict(enumerate(picture.counts)) | {bar.partition: bar.records for bar in bars}
-    filling = Filling(
-        tuple(counts.values()), bars, sample_count=sample.size(bars), is_chosen=is_chosen
-    )
-    return with_fillings(picture, filling)
+    return tuple(sorted(found, key=lambda bar: -bar.records))
 
 
 def _spans(client: Client, topic: TopicDescription) -> Results[TopicPartition, Span]:

@@ -27,6 +27,7 @@ from pabal._partitioning.key_sources import Key, Weight, tally_of
 from pabal._partitioning.members import AssignorName
 from pabal._partitioning.placing import count_of, place
 from pabal._partitioning.reports import saved_as
+from pabal._partitioning.subjects import subject_of
 from pabal._partitioning.svg import escaped, in_page
 from pabal.cluster._topic import Topic
 from pabal.explore._live_topics import check_file_options, readable
@@ -76,6 +77,7 @@ class Comparison:
     causes: dict[str, str] = field(default_factory=dict)
     same_member_share: float | None = None
     verdict: tuple[str, ...] = ()
+    _subject: str = ""
 
     @property
     def differing(self) -> dict[Any, Places]:
@@ -156,10 +158,11 @@ class Comparison:
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        if not self.verdict:
-            return html_table(self._headline(), self._columns(), self._rows())
-        first, *others = map(escaped, self.verdict)
-        text = "".join(f"<p>{one}</p>" for one in [f"<b>{first}</b>", *others])
+        subjects = [self._subject]
+        if self.verdict:
+            subjects = [one._filling().subject for one in self.spreads.values()]
+        first, *others = map(escaped, [self._headline(), *self.verdict[1:], *subjects])
+        text = "".join(f"<p>{one}</p>" for one in [f"<b>{first}</b>", *others] if one)
         return in_page(text + html_table("", self._columns(), self._rows()))
 
     @property
@@ -290,4 +293,5 @@ def compare(
         sum(compress(counts, differs)),
         len(names),
         tuple((names[at], counts[at], differences.of_row(at)) for at in hottest),
+        _subject=subject_of(first, has_partitioner=False),
     )

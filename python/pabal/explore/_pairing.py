@@ -14,20 +14,20 @@ from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.key_bytes import key_bytes, key_data
-from pabal._keys.placement import HASHES, explain
+from pabal._keys.placement import HASHES
 from pabal._partitioning.differences import Differences
 from pabal._partitioning.distribution import Plan, Spread, plan_of, spread_of, with_plan
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.key_sources import Key, tally_of
 from pabal._partitioning.members import assigned
 from pabal._partitioning.placing import Placed, as_read
+from pabal._partitioning.subjects import fitting_hash
 from pabal.cluster._topic import Topic, admin_of
 from pabal.explore._live_topics import readable
 
 __all__ = ["KEYS_SHOWN", "pairing_of"]
 
 KEYS_SHOWN = 16
-_PROBED_KEYS = 2000
 
 _Readers = Mapping[tuple[str, int], str]  # The member of each partition of each topic.
 
@@ -220,13 +220,7 @@ def _rule(side: _Side) -> tuple[str, bool]:
                 if _family(name) == _family(known):
                     return hash_name, False
         return name, False
-    rows = list(zip(placed.serialized, placed.partitions, strict=True))
-    probe = [(key, at or 0) for key, at in rows[:: len(rows) // _PROBED_KEYS + 1] if key]
-    rules, is_certain = explain(probe, side.size)
-    if not is_certain:
-        return "", False
-    names = dict.fromkeys(HASHES[one.partitioner][0] for one in rules if one.partition_count > 1)
-    return " and ".join(names), rules[-1].partition_count < side.size
+    return fitting_hash(placed)
 
 
 def _family(partitioner: str) -> str:

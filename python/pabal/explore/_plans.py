@@ -17,6 +17,7 @@ from pabal._partitioning.distribution import Plan, Spread, spread_of, with_plan
 from pabal._partitioning.growth import Growth, growth_of
 from pabal._partitioning.key_sources import Key, Weight, tally_of
 from pabal._partitioning.members import AssignorName, group_of
+from pabal._partitioning.pace import Pace
 from pabal._partitioning.placing import Placed, count_of, place
 from pabal._partitioning.topic_counts import BYTES
 from pabal.cluster._racks import rack_names
@@ -42,6 +43,7 @@ def spread(
     racks: Iterable[str] | None = None,
     replicas: int | None = None,
     rate: float | None = None,
+    work: Duration | None = None,
     retention: Duration | None = None,
     record_size: float | str | None = None,
     key_serializer: Serializer | Format | None = None,
@@ -77,7 +79,10 @@ def spread(
         A cluster, as for `pabal.Cluster`, and the copies of each partition: by default 3, or one on
         each broker if there are fewer. A topic with a ``rate`` and no ``brokers`` has its own.
     rate : float, optional
-        The records per second, for the traffic of the brokers.
+        The records per second, for the lag of the consumers and the traffic of the brokers.
+    work : str, timedelta or float, optional
+        How long a consumer takes for one record, on average. The result then has the
+        `Spread.highest_rate` that the group can bear, and with ``rate`` the `Spread.lag_growth`.
     retention : str or timedelta, optional
         How long the topic keeps records, for their disks.
     record_size : float or str, optional
@@ -95,20 +100,34 @@ def spread(
        0 ██████                         1 record, 1 key
        1 ██████████████████████████████ 5 records, 2 keys
     hottest keys: AA (4), DL (1), UA (1)
+    partitioner: java
     >>> spread(["AA", "DL", "", None], partitions=2, partitioner="librdkafka").scattered
     2
     >>> spread({"AA": 90, "B6": 10}, partitions=6, consumers=3).idle_members
     ('consumer 3',)
+    >>> plan = spread({"AA": 75, "B6": 25}, partitions=6, consumers=3, rate=200, work="10ms")
+    >>> round(plan.lag_growth["consumer 2"]), round(plan.highest_rate)
+    (50, 133)
     """
     check_file_options(spread, options)
     has_cluster = brokers is not None or (rate is not None and isinstance(keys, Topic))
-    if brokers is None and (
-        racks is not None or replicas is not None or (rate and not has_cluster)
-    ):
-        raise TypeError("racks, replicas and rate describe a cluster: pass brokers= too")
+    if brokers is None and (racks is not None or replicas is not None):
+        raise TypeError("racks and replicas describe a cluster: pass brokers= too")
     if rate is None and (retention is not None or record_size is not None):
         raise TypeError("retention and record_size need the records per second: pass rate= too")
-    column = (record_size or BYTES) if rate and isinstance(record_size, str | None) else None
+    if not has_cluster and (retention is not None or record_size is not None):
+        raise TypeError("retention and record_size describe a cluster: pass brokers= too")
+    if rate is not None:
+        rate = positive(rate, "rate, in records per second,")
+        if work is None and not has_cluster:
+            raise TypeError("rate needs work= and consumers= for a lag, or brokers= for traffic")
+    if work is not None and not consumers:
+        raise TypeError("work is the time of a consumer: pass their number as consumers= too")
+    pace = None
+    if work is not None:
+        pace = Pace(positive(seconds(work, "work"), "work, in seconds,"), rate or 0)
+    is_measured = has_cluster and rate and isinstance(record_size, str | None)
+    column = str(record_size or BYTES) if is_measured else None
     data = readable(keys)
     tallied = tally_of(data, key, weight, key_serializer, topic, size=column, options=options)
     placed = place(tallied, count_of(tallied, partitions), partitioner)
@@ -116,6 +135,10 @@ def spread(
     if placed.is_sampled:
         notes.append(f"The topic was sampled: {counted(found.records, 'record', commas=True)}.")
     group = group_of(found.loads, consumers, assignor) if whole(consumers, "consumers") else None
+    if group and pace:
+        group = group.at_pace(pace, [n + found.scattered / found.partitions for n in found.counts])
+        if record_size is retention is None and "size" not in placed.measures:
+            rate = None  # It was meant for the consumers: keys do not tell the brokers' traffic.
     layout = None
     if has_cluster:
         traffic = found.loads if rate is None else _bytes(placed, record_size)
@@ -129,7 +152,7 @@ def spread(
     if layout and rate is not None:
         mean = sum(traffic) / (found.records or 1)
         layout = layout._replace(
-            bytes_per_second=positive(rate, "rate, in records per second,") * mean,
+            bytes_per_second=rate * mean,
             retention=None if retention is None else seconds(retention, "retention"),
         )
         how = " as JSON (record_size=)" * (record_size is None and not placed.is_read)

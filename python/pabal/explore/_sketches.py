@@ -23,6 +23,8 @@ from pabal._partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal._partitioning.members import AssignorName, assigned, member_name
 from pabal._partitioning.picture import Picture
 from pabal._partitioning.placing import Choice, Placed, by_row, called, count_of, regrouped
+from pabal._partitioning.ranking import ranking_of
+from pabal._partitioning.subjects import subject_of
 from pabal.explore._live_topics import check_file_options, readable
 from pabal.tables._options import FileOptions
 
@@ -109,7 +111,9 @@ def sketch_of(
     columns = (_labels(placed), placed.identities, placed.loads)
     loads, _ = placed.totals(placed.loads)
     filling = filling_of(columns, placed.partitions, loads, most_bars=len(shown))
-    return with_fillings(picture, filling._replace(unit=placed.unit))
+    ranking = ranking_of(columns, placed.partitions, may_split=placed.may_split)
+    filling = filling._replace(unit=placed.unit, ranking=ranking, subject=subject_of(placed))
+    return with_fillings(picture, filling)
 
 
 def _labels(placed: Placed) -> list[object]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
+import re
 import textwrap
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import TopicName, flag, topic_name
+from pabal._base.arguments import TopicName, flag, topic_name, whole
 from pabal._base.display import html_table, text_table
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
@@ -18,6 +19,7 @@ from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
 from pabal._partitioning.key_drawing import draw_keys
 from pabal._partitioning.key_sources import Key, Weight
+from pabal._partitioning.members import AssignorName, assigned
 from pabal._partitioning.reports import saved_as
 from pabal._partitioning.svg import escaped, in_page
 from pabal.cluster._topic import Topic
@@ -44,6 +46,8 @@ def advise(
     time: str | Sequence[str] | None = None,
     rate: float | None = None,
     work: Duration = "10ms",
+    consumers: int = 0,
+    assignor: AssignorName = "range",
     max_wait: Duration | None = None,
     on_time: float = 0.99,
     headroom: float = 0.2,
@@ -78,12 +82,14 @@ def advise(
         Instead of ``time``: the records per second, which are drawn from the rows at random.
     work : str, timedelta or float
         How long a consumer takes for one record, on average.
+    consumers, assignor
+        The group, as for `spread`. By default, each partition has its own consumer.
     max_wait : str, timedelta or float, optional
         The goal for the time from a record's arrival to the end of its work. By default one
         second, or 50 times ``work`` if that is longer.
     on_time, headroom : float
         The share of the records that must be done within ``max_wait``, and the share of its
-        capacity that the busiest partition keeps free.
+        capacity that the busiest consumer keeps free.
     bandwidth : float
         The bytes per second that one partition can carry.
     growth : float
@@ -94,6 +100,7 @@ def advise(
         Records that are equal in these columns must stay in order. They are also tried as a key.
     partitions : int or iterable of int, optional
         The numbers to try; by default twenty from 1 to 240, and up to 960 for heavy traffic.
+        With ``consumers``, multiples of that number.
     partitioner : str or callable, optional
         The producers' client or partitioner; by default that of the topic, or else ``"java"``.
         A callable is called for each record with each number of partitions that it can handle.
@@ -134,7 +141,10 @@ def advise(
         on_time=inquiry.bounded(on_time, "on_time, a share of the records,", 0.5, 1),
         headroom=inquiry.bounded(headroom, "headroom, a share of the capacity,", 0, 0.9),
         bandwidth=inquiry.bounded(bandwidth, "bandwidth, in bytes per second,", 1000, 10**12),
+        members=whole(consumers, "consumers", 0, 100_000),
+        assignor=assignor,
     )
+    assigned(assignor, {}, 0)  # Checks its name.
     counts = inquiry.counts_of(partitions)
     rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
     if not isinstance(data, Topic):
@@ -170,7 +180,8 @@ class Advice:
     hot_key : HotKey or None
         The most frequent key, if it is hot with so many partitions.
     recommendation, code : str
-        The same in words, and the line that creates or enlarges the topic.
+        The same in words, and the line that creates or enlarges the topic. If only a larger number
+        meets the goal, the line has that number.
     assumptions : tuple of str
         What the figures rest on, and what was left out.
     """
@@ -336,7 +347,8 @@ class Advice:
         if self.key is None or self.partitions is None:
             return None
         columns = self._inquiry.candidates[0].keyed.columns
-        filling = self._inquiry.writer.filling(columns, self.partitions)
+        writer = self._inquiry.writer
+        filling = writer.filling(columns, self.partitions)._replace(subject=writer.subject(columns))
         name = key_name(self.key)
         return Chart(f"the keys of {name}", draw_keys(f"by {name}", filling))
 
@@ -351,7 +363,9 @@ class Advice:
 
     def _reasons_html(self) -> str:
         *_, table, assumptions = self._report
-        rows = html_table("", *table).replace("<td>", '<td style="white-space:nowrap">')
+        # Only the remarks wrap, so that they stay within a narrow page.
+        figure = r"<td>(?=[^<]*</td><td)"
+        rows = re.sub(figure, '<td style="white-space:nowrap">', html_table("", *table))
         listed = "".join(f"<li>{escaped(one)}</li>" for one in assumptions)
         return f"{rows if table[1] else ''}<p><b>Assumptions</b></p><ul>{listed}</ul>"
 

@@ -51,14 +51,15 @@ def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float 
     moments = [inquiry.writer.arrivals.moment(edge) for edge in edges[:: _STEPS // 2]]
     load = _Curves(_LEFT, lambda one: one.load, curves, chosen, 1 - model.goal.headroom)
     late = _Curves(_MIDDLE, lambda one: 1 - one.on_time, curves, chosen, 1 - model.goal.on_time)
+    queue = "consumer" if model.goal.members else "partition"
     parts = [
         label(12, 22, title, 15, font_weight=600),
         label(_RIGHT, 22, summary, 13, text_anchor="end"),
         *legend,
-        moved(y + 40, *load.draw("Average load of the busiest partition, after growth")),
+        moved(y + 40, *load.draw(f"Average load of the busiest {queue}, after growth")),
         moved(y + 40, *late.draw("Late records, after the growth")),
         moved(y + 255, *_load(loads, (edges[1] - edges[0]) / SECOND)),
-        moved(y + 410, *_lag(lags, moments, "" if model.weights is None else "average ")),
+        moved(y + 410, *_lag(lags, moments, queue, "" if model.weights is None else "average ")),
     ]
     return Chart(title, document(_WIDTH, y + 505, f"{title}: {summary}", parts))
 
@@ -181,9 +182,9 @@ def _load(loads: Any, step_seconds: float) -> Iterator[str]:
         yield caption(_LEFT - 6, round((row + 0.5) * height + 3), row * sharing, text_anchor="end")
 
 
-def _lag(lags: Any, moments: list[str], kind: str) -> Iterator[str]:
+def _lag(lags: Any, moments: list[str], queue: str, kind: str) -> Iterator[str]:
     most, width = max(1, lags.max()), (_RIGHT - _LEFT) / _STEPS
-    yield label(_LEFT, -10, f"Highest lag of a partition, in {kind}records", 12, font_weight=600)
+    yield label(_LEFT, -10, f"Highest lag of a {queue}, in {kind}records", 12, font_weight=600)
     yield box(_LEFT, 0, _RIGHT - _LEFT, _LAG_HEIGHT, INK, 0.045, rx=0)
     tops = [
         (_LEFT + (step + side) * width, _LAG_HEIGHT * (1 - lag / most))

@@ -1,6 +1,6 @@
 """Chooses the number of partitions for a key.
 
-A number meets the goal if the busiest partition keeps its headroom, and enough records are on time.
+A number meets the goal if the busiest member keeps its headroom, and enough records are on time.
 The choice is the smallest number that meets it however the keys are hashed. It has a ceiling,
 beyond which records mostly wait for their own key.
 """
@@ -10,9 +10,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from statistics import median_low
 from typing import Any
 
 from pabal._partitioning.distribution import is_hot_key
+from pabal._partitioning.members import GroupPlan, group_of
 from pabal.explore._advising.forecast import Forecast, rehashed
 from pabal.explore._advising.model import APART, SECOND, Keyed, np, sampled
 from pabal.explore._advising.results import Option
@@ -64,6 +66,10 @@ class Candidate:
     @cached_property
     def pick(self) -> Option:
         """The recommended option."""
+        if self.forecast.future.goal.members and not self._safe_count:
+            options = list(map(self.option, self._allowed))
+            good = _NO_GAIN * median_low(one.load for one in options)  # The lowest is luck.
+            return min(options, key=lambda one: (not one.is_enough, one.load > good))
         if self.forecast.writer.function and not self._safe_count:
             return max(map(self.option, self._allowed), key=lambda one: (one.on_time, -one.load))
         return self.option(self._safe_count or self._allowed[-1])
@@ -82,7 +88,7 @@ class Candidate:
         future, keyed, hashes = self.forecast.future, self.keyed, self.keyed.hashes.copy()
         hashes[keyed.scattered] = keyed.scattered
         hashes = self.forecast.hashes(Keyed(keyed.columns, hashes, np.arange(0)))
-        return future.judge(hashes, APART, future.goal.grown_work).is_enough
+        return future.unshared().judge(hashes, APART, future.goal.grown_work).is_enough
 
     @cached_property
     def ceiling(self) -> int:
@@ -108,6 +114,15 @@ class Candidate:
         price = self.pick.partitions if self.pick.is_enough else 1 - self.pick.on_time
         return price, len(self.keyed.commonest)
 
+    def group(self, partitions: int) -> GroupPlan:
+        """Return the members that the goal names, with their load and pace after the growth."""
+        future, homes = self.forecast.future, self.hashes_in(partitions) % partitions
+        loads, records = (
+            np.bincount(homes, weights, partitions).tolist() for weights in (future.weights, None)
+        )
+        group = group_of(loads, future.goal.members, future.goal.assignor)
+        return group.at_pace(future.pace, records)
+
     def hot_records(self) -> Any:
         """Return the indexes of the hottest key's records, or none if no key is hot."""
         today = self.forecast.today
@@ -124,7 +139,8 @@ class Candidate:
         keys, codes = np.unique(self.hashes[sample], return_inverse=True)
         weights = np.bincount(codes, future.works(future.goal.work)[sample])
         counts, lowest = [count for count in self.counts if count >= self.fewest], weights.sum()
-        if self.forecast.writer.function:  # It may divide a key.
+        # A function may divide a key, and further partitions give a member other keys.
+        if self.forecast.writer.function or future.goal.members:
             return counts
         for index, count in enumerate(counts):
             loads = np.bincount(keys % count, weights)
@@ -145,8 +161,9 @@ class Candidate:
     def _holds(self, count: int, work: int) -> bool:
         if self.forecast.writer.function:  # It has no other hashes, and so no luck.
             return self.forecast.future.judge(self.hashes_in(count), count, work).is_enough
-        # A multiple only divides each queue, so it cannot be worse.
-        larger = [other for other in self.counts if other > count and other % count]
+        # A multiple only divides each queue, so it cannot be worse, unless members share them.
+        is_shared = self.forecast.future.goal.members > 0
+        larger = [other for other in self.counts if other > count and (other % count or is_shared)]
         trials = min(_MOST_TRIALS, max(_FEWEST_TRIALS, _TRIED_RECORDS // len(self.hashes)))
         return all(self.option(other).is_enough for other in [count, *larger]) and all(
             self.forecast.future.judge(rehashed(self.hashes, seed), count, work).is_enough

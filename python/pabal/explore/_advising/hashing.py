@@ -16,6 +16,9 @@ from pabal._partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from
 from pabal._partitioning.key_counts import Sends, Tally
 from pabal._partitioning.lanes import fullest
 from pabal._partitioning.placing import by_row, called, partitioner_name, regrouped
+from pabal._partitioning.ranking import ranking_of
+from pabal._partitioning.skew import MOST_HOT_KEYS
+from pabal._partitioning.subjects import subject_text
 from pabal._rows.arrow_types import pa, pc
 from pabal.explore._advising.arrivals import Arrivals
 from pabal.explore._advising.model import SECOND, Keyed, Model, np
@@ -46,6 +49,11 @@ class Writer:
     def name(self) -> str:
         """The name of the partitioner or of the function."""
         return partitioner_name(self.function or self.partitioner)
+
+    def subject(self, columns: Columns) -> str:
+        """Return the topic, the key and the partitioner in words."""
+        topic = self.data.live.name if self.data.live else self.topic
+        return subject_text(topic, key_name(columns), "", self.name)
 
     def placed(self, keyed: Keyed, partitions: int) -> Keyed:
         """Return records whose hashes give their partitions in a topic of this size."""
@@ -164,7 +172,8 @@ class Writer:
                 placed = regrouped(rows, sends, [rows.partitions[row] for row in sends.rows])
             parts = (placed.keys, placed.serialized, placed.loads)
             filling = filling_of(parts, placed.partitions, placed.totals(placed.loads)[0])
-            return filling._replace(unit="" if weights is None else "weight")
+            ranking = ranking_of(parts, placed.partitions, may_split=bool(self.function))
+            return filling._replace(unit="" if weights is None else "weight", ranking=ranking)
         recipe = self.recipe(columns)
         chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
         keys, records = pa.chunked_array(chunks).value_counts().flatten()
@@ -182,8 +191,14 @@ class Writer:
         counts = np.bincount(homes[is_placed], records[is_placed], partitions).astype(int).tolist()
         key_counts = np.bincount(homes[is_placed], minlength=partitions).tolist()
         entries = [(*entry, index) for index in fullest(counts) for entry in largest(index)]
+        top = np.argsort(-np.where(is_placed, records, 0), kind="stable")[:MOST_HOT_KEYS]
+        top = top[is_placed[top]]
+        names = keys.take(top).to_pylist()
+        ranked = (names, names, records[top].tolist())
         return filling_from(counts, key_counts, entries)._replace(
-            scattered=bar_of(-1, largest(-1)).keys, scattered_count=len(self.data) - sum(counts)
+            scattered=bar_of(-1, largest(-1)).keys,
+            scattered_count=len(self.data) - sum(counts),
+            ranking=ranking_of(ranked, homes[top].tolist(), may_split=False),
         )
 
     @property

@@ -37,6 +37,7 @@ from pabal.tables._writing.writing import is_frame
 # Numbers with many divisors, so that groups of several sizes can share them evenly.
 _COUNTS = (1, 2, 3, 4, 6, 8, 10, 12, 16, 20, 24, 30, 36, 48, 60, 72, 96, 120, 180, 240)
 _LARGE_COUNTS = (360, 480, 720, 960)  # Tried if the traffic needs a quarter of max(_COUNTS).
+_PER_MEMBER = (1, 2, 3, 4, 6, 8, 12, 16)  # Tried if the number of consumers is given.
 _MOST_PARTITIONS = 100_000
 _FEWEST_RECORDS = 100
 _FEWEST_PERIODS = 5
@@ -70,7 +71,8 @@ class Inquiry:
     def obstacle(self) -> str:
         """Why there is no recommendation; empty if there is one."""
         best = self.candidates[0]
-        needs_more = not best.pick.is_enough and best.ceiling > best.counts[-1]
+        is_limited = best.ceiling > best.counts[-1] and not self.model.goal.members
+        needs_more = is_limited and not best.pick.is_enough
         if self.doubt or not needs_more or self.hot_key or not best.is_attainable:
             return self.doubt
         most = counted(best.counts[-1], "partition", commas=True)
@@ -124,13 +126,14 @@ class Inquiry:
         keyed, share = best.keyed, self.model.share_of(own)
         key = self.writer.key_at(keyed.columns, own[0])
         # Parts of a quarter of a partition's load can meet in one partition without harm.
-        filled = min(share * max(best.pick.partitions, self.model.consumers), _COUNTS[-1])
+        queues = self.model.goal.members or best.pick.partitions
+        filled = min(share * max(queues, self.model.consumers), _COUNTS[-1])
         parts = 1 << int(4 * filled).bit_length()
         keys = pa.array([b"%s#%d" % (key or b"", part) for part in range(parts)], pa.large_binary())
         hashes = keyed.hashes.copy()
         hashes[own] = self.writer.hashes(keys)[np.arange(len(own)) % parts]
         split = replace(keyed, hashes=hashes, scattered=np.setdiff1d(keyed.scattered, own, True))
-        wait = self.model.only(own).run(keyed.hashes[own], APART).grown_wait / SECOND
+        wait = self.model.unshared().only(own).run(keyed.hashes[own], APART).grown_wait / SECOND
         return HotKey(key, share, wait, parts, replace(best, keyed=split).pick)
 
     def chosen(self, key: object, partitions: int | None) -> tuple[Candidate, int]:
@@ -171,6 +174,9 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
     forecast = forecast_of(writer, model)
     is_large = model.span and 4 * forecast.future.consumers > _COUNTS[-1]
     named_counts = counts
+    if goal.members and not counts:
+        most = max(_LARGE_COUNTS[-1], goal.members)
+        counts = [goal.members * each for each in _PER_MEMBER if goal.members * each <= most]
     counts = counts or [*_COUNTS, *(_LARGE_COUNTS if is_large else ())]
     counts = sorted({*counts, live.partitions}) if live else counts
     if writer.function:

@@ -1,7 +1,8 @@
-"""A consumer group as a queue for each partition. Times are whole microseconds.
+"""A consumer group as a queue for each member, as `pace` describes. Times are whole microseconds.
 
-Each partition has one consumer, which takes the same time for each record unless records have
-weights. Multiplying the records of each key is the same as multiplying the work.
+Unless the goal names the members, each partition has its own. A member takes the same time for each
+record unless records have weights. Multiplying the records of each key is the same as multiplying
+the work.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._base.libraries import library
+from pabal._partitioning.members import readers
+from pabal._partitioning.pace import Pace
 from pabal.explore._advising.results import Columns
 from pabal.explore._advising.weighted_queues import WeightedQueues
 
@@ -35,6 +38,8 @@ class Goal(NamedTuple):
     on_time: float = 1
     headroom: float = 0
     bandwidth: float = float("inf")  # Bytes per second of a partition.
+    members: int = 0  # 0 if each partition has its own.
+    assignor: str = "range"
 
     @property
     def grown_work(self) -> int:
@@ -64,7 +69,7 @@ class Keyed:
 
 
 class _Outcome(NamedTuple):
-    """The core's ``QueueOutcome``, and then the load of the busiest partition."""
+    """The core's ``QueueOutcome``, and then the load of the busiest member."""
 
     record_counts: list[int]
     size_bytes: list[int]
@@ -157,8 +162,25 @@ class Model:
 
     def grown(self) -> Model:
         """Return the model after the growth."""
-        goal = Goal(self.goal.grown_work, self.goal.max_wait, 1)
+        goal = self.goal._replace(work=self.goal.grown_work, growth=1, key_growth=1)
         return replace(self, goal=goal, given_rate=None)
+
+    def unshared(self) -> Model:
+        """Return the model in which each partition has its own member."""
+        return replace(self, goal=self.goal._replace(members=0))
+
+    @property
+    def pace(self) -> Pace:
+        """The mean work and the mean rate, with busier keys."""
+        return Pace(self.goal.work / SECOND, self.rate)
+
+    def queues_of(self, hashes: Any, partitions: int) -> tuple[Any, int]:
+        """Return numbers whose remainder is each record's member, and the number of members."""
+        goal = self.goal
+        if not 0 < goal.members < partitions:
+            return hashes, partitions
+        members = np.array(readers(goal.assignor, partitions, goal.members), np.uint32)
+        return members[hashes % partitions], goal.members
 
     def only(self, chosen: Any) -> Model:
         """Return the model of some of the records."""
@@ -192,7 +214,8 @@ class Model:
         if queues.grown_wait > goal.max_wait:
             on_time = int(np.count_nonzero(waits <= goal.max_wait)) / len(waits)
         transfer = max(queues.size_bytes) * goal.growth * SECOND / goal.bandwidth
-        load = max(queues.highest_load * goal.grown_work, transfer) / self.duration
+        usage = self.pace.usage(queues.highest_load / len(self.times))
+        load = max(usage, transfer / self.duration)
         is_enough = load <= 1 - goal.headroom and on_time >= goal.on_time
         return Judgement(queues, load, on_time, is_enough)
 
@@ -223,8 +246,9 @@ class Model:
         return waits
 
     def peak(self, hashes: Any, partitions: int, work: int) -> tuple[slice, int]:
-        """Return the records that arrive while the longest queue builds up, and its partition."""
+        """Return the records that arrive while the longest queue builds up, and its index."""
         waits = self.waits(hashes, partitions, work)
+        hashes, partitions = self.queues_of(hashes, partitions)
         last, works = int(waits.argmax()), self.works(work)
         partition, first = int(hashes[last] % partitions), 0
         for end in range(last + 1, 0, -_SEARCHED_AT_ONCE):
@@ -238,6 +262,17 @@ class Model:
 
     def run(self, hashes: Any, partitions: int, work: int = 0, waits: Any = None) -> _Outcome:
         """Run the queues with today's work, and with ``work``, by default the grown one."""
+        homes, count = self.queues_of(hashes, partitions)
+        found = self._run(homes, count, work, waits)
+        if count == partitions:
+            return found
+        counts, sizes = (
+            np.bincount(hashes % partitions, numbers, partitions).astype(int).tolist()
+            for numbers in (None, self.sizes)
+        )
+        return found._replace(record_counts=counts, size_bytes=sizes)
+
+    def _run(self, hashes: Any, partitions: int, work: int, waits: Any) -> _Outcome:
         waits = np.empty(0, np.int64) if waits is None else waits
         pace = work or self.goal.grown_work, self.goal.work, self.window
         found = _Outcome(

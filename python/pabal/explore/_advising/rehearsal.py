@@ -36,25 +36,28 @@ class Schedule(NamedTuple):
 class Rehearsal:
     """One run, and what it has measured, in seconds."""
 
-    def __init__(self, schedule: Schedule, show: Callable[[float, str], None]) -> None:
+    def __init__(
+        self, schedule: Schedule, members: int, assignor: str, show: Callable[[float, str], None]
+    ) -> None:
         self.partitions: dict[int, int] = {}  # Of each record that is done, by its index.
         self.work_off = self.longest_wait = 0.0
         self.delay = 0.0  # The most that a member lost while it had records to work on.
         self._ready: set[int] = set()
         self._lock = threading.Lock()  # Guards the fields above.
         self._schedule, self._show = schedule, show
+        self._members, self._assignor = members, assignor
         self._ended = threading.Event()
         self._began = 0.0
         # A record's timestamp tells its index, so that its key and value can stay as they are.
         self._first_stamp = round(since_1970() * 1000) - len(schedule.due)
 
     def run(self, cluster: Cluster, partitions: int, settings: Mapping[str, Any]) -> None:
-        """Start a member for each partition, and a producer with these settings."""
+        """Start the members, and a producer with these settings."""
         cluster.create_topic(_NAME, partitions=partitions)
         with ExitStack() as stack:
-            pool = stack.enter_context(ThreadPoolExecutor(partitions, "pabal-replay"))
+            pool = stack.enter_context(ThreadPoolExecutor(self._members, "pabal-replay"))
             stack.callback(self._ended.set)
-            consumers = [self._consumer(cluster, partitions) for _ in range(partitions)]
+            consumers = [self._consumer(cluster) for _ in range(self._members)]
             members = [pool.submit(self._serve, consumer) for consumer in consumers]
             producer = stack.enter_context(cluster.producer(linger_ms=0, **settings))
             self._warm_up(cluster, producer, partitions)
@@ -63,34 +66,32 @@ class Rehearsal:
         for member in members:
             member.result()
 
-    def _consumer(self, cluster: Cluster, members: int) -> Consumer:
+    def _consumer(self, cluster: Cluster) -> Consumer:
         return cluster.consumer(
             _NAME,
             group=_NAME,
             auto_offset_reset="earliest",
             enable_auto_commit=False,
-            partition_assignment_strategy="range",
-            heartbeat_interval_ms=max(200, 10 * members),  # Keeps a large group cheap.
+            partition_assignment_strategy=self._assignor,
+            heartbeat_interval_ms=max(200, 10 * self._members),  # Keeps a large group cheap.
             fetch_max_wait_ms=5000,
             max_poll_records=max(1, int(_SLEEP_SECONDS / max(*self._schedule.work, 1e-6))),
         )
 
     def _warm_up(self, cluster: Cluster, producer: Producer, partitions: int) -> None:
-        """Return when the group is complete, and each member has received a first record."""
+        """Return when the group is complete, and a first record of each partition has come."""
         group, is_sent = cluster.group(_NAME), False
         for _ in attempts(monotonic() + _PATIENCE_SECONDS, 0.02, 0.2):
             self._show(len(self._ready) / partitions, "starting the group")
             if len(self._ready) == partitions or self._ended.is_set():
                 return
             with suppress(GroupIdNotFoundError):
-                if (
-                    not is_sent
-                    and sum(len(one.assignment) == 1 for one in group.members) == partitions
-                ):
+                sizes = [] if is_sent else [len(one.assignment) for one in group.members]
+                if len(sizes) == self._members and all(sizes) and sum(sizes) == partitions:
                     for index in range(partitions):
                         producer.send(_NAME, b"", partition=index, timestamp=self._first_stamp - 1)
                     is_sent = True
-        raise TimeoutError(f"{partitions} consumers did not start in time: replay fewer partitions")
+        raise TimeoutError(f"{self._members} consumers did not start in time: replay fewer")
 
     def _send(self, producer: Producer) -> None:
         keys, values, due, _ = self._schedule
@@ -139,11 +140,11 @@ class Rehearsal:
             indexes = [record.timestamp - self._first_stamp for record in records]
             if indexes[0] < 0:
                 with self._lock:
-                    if records[0].partition in self._ready:
+                    if self._ready & (arrived := {record.partition for record in records}):
                         raise PabalError("the group rebalanced during the replay: run it again")
-                    self._ready.add(records[0].partition)
+                    self._ready |= arrived
                 continue
-            if (first_due := due[indexes[0]]) > finished:  # The member was idle.
+            if (first_due := due[min(indexes)]) > finished:  # The member was idle.
                 finished, overslept, stalled = first_due, 0.0, 0.0
             stalled += received - finished
             # A busy machine wakes a thread late, which must not make the work longer than stated.

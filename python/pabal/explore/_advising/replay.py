@@ -6,6 +6,7 @@ from typing import Any
 
 from pabal._base.display import progress_line
 from pabal._base.plurals import counted
+from pabal._partitioning.members import WITHOUT_HISTORY
 from pabal.cluster import Cluster
 from pabal.explore._advising.hashing import Writer
 from pabal.explore._advising.model import SECOND, Keyed, Model, np
@@ -24,10 +25,17 @@ def replay_of(
     writer: Writer, model: Model, keyed: Keyed, partitions: int, seconds: float
 ) -> Replay:
     """Replay the peak in at most about so many seconds, and count the records of each partition."""
-    if partitions > _MOST_MEMBERS:
+    members = min(model.goal.members or partitions, partitions)
+    if members > _MOST_MEMBERS:
         raise ValueError(
-            f"a replay runs a consumer for each partition: pass at most {_MOST_MEMBERS} partitions"
+            f"a replay runs every consumer: pass at most {_MOST_MEMBERS} partitions or consumers"
         )
+    if members < partitions and model.goal.assignor not in WITHOUT_HISTORY:
+        raise ValueError(
+            f"the result of the assignor {model.goal.assignor} depends on the order in which "
+            f"members join: replay {' or '.join(WITHOUT_HISTORY)}"
+        )
+    assignor = model.goal.assignor if members < partitions else "range"
     peak, _ = model.peak(keyed.hashes, partitions, model.goal.work)
     sizes = model.sizes[peak][: int(_RECORDS_PER_SECOND * seconds)].cumsum()
     played = peak.start + np.arange(max(1, sizes.searchsorted(_MOST_BYTES)))
@@ -38,7 +46,7 @@ def replay_of(
     written = np.setdiff1d(np.arange(min(len(model.times), _MOST_COUNTED)), keyed.scattered, True)
     with progress_line() as show, Cluster() as cluster:
         counts = _real_counts(cluster, writer, keyed, partitions, written)
-        run = Rehearsal(_schedule(writer, part, keyed, played, speed), show)
+        run = Rehearsal(_schedule(writer, part, keyed, played, speed), members, assignor, show)
         run.run(
             cluster,
             partitions,
@@ -69,7 +77,7 @@ def replay_of(
     return Replay(
         (
             f"Replay of {key_name(keyed.columns)} with {counted(partitions, 'partition')} and "
-            f"{counted(partitions, 'consumer')}"
+            f"{counted(members, 'consumer')}"
         ),
         Measures(*_predicted(part, hashes, partitions), tuple(expected.tolist())),
         Measures(run.work_off * speed, run.longest_wait * speed, counts),

@@ -19,7 +19,7 @@ TOLERANCE = 0.15
 
 @dataclass(frozen=True)
 class Option:
-    """What a key and a number of partitions do, with one consumer for each partition.
+    """What a key and a number of partitions do, by default with a consumer for each partition.
 
     Attributes
     ----------
@@ -43,8 +43,8 @@ class Option:
     counts : tuple of int
         The records that each partition gets because of their keys.
     load, on_time : float
-        After the growth: the share of its consumer's time, or else of its bandwidth, that the
-        busiest partition uses on average, and the share of records done within ``max_wait``.
+        After the growth: the share of its time that the busiest consumer works on average, or else
+        that of a partition's bandwidth, and the share of records done within ``max_wait``.
     """
 
     key: str | list[str]

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pabal._base.display import percent, size_text
 from pabal._base.plurals import counted
+from pabal._partitioning.flow_words import pace_verdict
 from pabal._partitioning.key_counts import key_text
 from pabal.explore._advising.choice import Candidate
 from pabal.explore._advising.hashing import Writer
@@ -57,7 +58,7 @@ def _warning(inquiry: Inquiry) -> str:
     best, others = inquiry.candidates[0], inquiry.candidates[1:]
     if best.pick.is_enough:
         return ""
-    if any(option.is_enough for option in best.options):
+    if any(option.is_enough for option in best.options) and not inquiry.model.goal.members:
         return "No option meets the goal at a sensible cost. "
     if any(other.pick.is_enough for other in others):
         return (
@@ -65,7 +66,9 @@ def _warning(inquiry: Inquiry) -> str:
             if inquiry.order
             else (f"The key {key_name(best.pick.key)} does not meet the goal. ")
         )
-    return "No option meets the goal. "
+    members = inquiry.model.goal.members
+    group = f" with {counted(members, 'consumer', commas=True)}" if members else ""
+    return f"No option meets the goal{group}. "
 
 
 def _share(share: float) -> str:
@@ -92,13 +95,15 @@ def _decision(inquiry: Inquiry, best: Candidate) -> str:
         choice = f"Use the key {key_name(pick.key)} with"
     return (
         f"{choice} {counted(pick.partitions, 'partition')}{caveats and f' ({caveats})'}. "
-        f"{_outcome(inquiry.model.goal, best)}"
+        f"{_outcome(inquiry.model.goal, best)}{_group(best)}"
     )
 
 
 def _caveats(inquiry: Inquiry, partitions: int) -> Iterator[str]:
     """Yield what a reader of only the first sentence must know."""
     model, live, arrivals = inquiry.model, inquiry.writer.data.live, inquiry.writer.arrivals
+    if model.goal.members:
+        yield f"for {counted(model.goal.members, 'consumer', commas=True)}"
     if live:
         yield f"the topic has {live.partitions:,}"
     if live and live.is_sampled:
@@ -116,15 +121,15 @@ def _outcome(goal: Goal, best: Candidate) -> str:
     pick, growth = best.pick, f" and {goal.growth:g} times the records per key" * (goal.growth > 1)
     growth += f" and {goal.key_growth:,} times the keys" * (goal.key_growth > 1)
     capacity = "bandwidth" if best.forecast.future.transfer > goal.work else "capacity"
+    queue = "consumer" if goal.members and capacity == "capacity" else "partition"
     figures = (
         f"With {_time(goal.work)} of work{growth}, {_share(pick.on_time)} of the records are "
-        f"done within {_time(goal.max_wait)}, and the busiest partition runs at "
+        f"done within {_time(goal.max_wait)}, and the busiest {queue} runs at "
         f"{percent(pick.load)} of its {capacity} on average"
         f"{' and never catches up' * (pick.load > 1)}."
     )
     if not pick.is_enough:
-        larger = (best.option(count) for count in best.counts if count > pick.partitions)
-        if lavish := next((one.partitions for one in larger if one.is_enough), None):
+        if lavish := _lavish(best):
             return f"{figures} That MISSES the goal, which takes {lavish:,} mostly idle consumers."
         if pick.load > 1 - goal.headroom:
             return f"{figures} That MISSES the goal of {percent(goal.headroom)} headroom."
@@ -138,6 +143,25 @@ def _outcome(goal: Goal, best: Candidate) -> str:
     return figures
 
 
+def _lavish(best: Candidate) -> int | None:
+    """Return the smallest larger number that meets the goal, if the pick misses it."""
+    if best.pick.is_enough:
+        return None
+    larger = (best.option(count) for count in best.counts if count > best.pick.partitions)
+    return next((one.partitions for one in larger if one.is_enough), None)
+
+
+def _group(best: Candidate) -> str:
+    """Return who falls behind after the growth, if the user has named the consumers."""
+    future = best.forecast.future
+    if not future.goal.members:
+        return ""
+    finding, figures = pace_verdict(best.group(best.pick.partitions))
+    if future.goal.growth > 1 or future.goal.key_growth > 1:
+        finding = f"After the growth, {finding[0].lower()}{finding[1:]}"
+    return f" {finding}. {figures}"
+
+
 def _cure(best: Candidate) -> str:
     """Return a remedy other than more partitions, such as concurrency, if there is one."""
     future, pick = best.forecast.future, best.pick
@@ -146,6 +170,10 @@ def _cure(best: Candidate) -> str:
             "No number of partitions meets the goal, because records wait for those of their own "
             "key. Make each record cheaper, relax the goal, or keep a finer order."
         )
+    if future.goal.members:
+        needed = counted(max(math.ceil(future.consumers), future.goal.members + 1), "consumer")
+        way = "leave out consumers= to see how many these keys need"
+        return "" if pick.is_enough else f"It takes at least {needed}; {way}."
     calls = pick.partitions if best.is_robust else best.ceiling
     most = min(calls // 2, pick.partitions - 1) if pick.is_enough else calls // 2
     counts = (n for n in best.counts if max(best.fewest, calls / _CALLS_AT_ONCE) <= n <= most)
@@ -164,12 +192,14 @@ def _cure(best: Candidate) -> str:
 
 def code_of(inquiry: Inquiry) -> str:
     """Return the line that creates or enlarges the topic."""
-    pick, writer = inquiry.candidates[0].pick, inquiry.writer
-    if (live := writer.data.live) and pick.key == live.key:
-        count = pick.partitions
+    best, writer = inquiry.candidates[0], inquiry.writer
+    lavish = None if inquiry.obstacle else _lavish(best)
+    count = lavish or best.pick.partitions
+    if (live := writer.data.live) and best.pick.key == live.key:
         line = f"topic.add_partitions(total={count})  # first see explore.examine(topic, {count})"
         return line * (count > live.partitions)
-    return f'cluster.create_topic("{writer.topic}", partitions={pick.partitions})'
+    remark = "  # meets the goal" * bool(lavish)
+    return f'cluster.create_topic("{writer.topic}", partitions={count}){remark}'
 
 
 def _hot_key(inquiry: Inquiry) -> str:
@@ -241,12 +271,17 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
         kind = "more keys, each as busy as today's"
     about_table = (
         f"The table is for the time after the growth (growth=), which means {kind} (new_keys=).",
-        "The load is that of the busiest partition, averaged over all the time, pauses included.",
+        "The load is that of the busiest consumer, averaged over all the time, pauses included.",
     )
     yield from () if inquiry.weakness_of_times else about_table
+    if goal.members:
+        group = counted(goal.members, "consumer", commas=True)
+        yield f"The group has {group} (consumers=), with the assignor {goal.assignor} (assignor=)."
+    else:
+        yield "Each partition has its own consumer (consumers=)."
     yield (
-        f"Each partition has its own consumer, which takes {_time(goal.work)} for each record "
-        f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
+        f"A consumer takes {_time(goal.work)} for each record (work=), and a partition carries up "
+        f"to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
     )
     if model.weights is not None:
         longest = _time(model.works(goal.work).max())
