@@ -15,7 +15,7 @@ from pabal._partitioning.counted_keys import record_counts
 from pabal._partitioning.keys import key_items
 from pabal._rows.frames import library_of
 
-__all__ = ["Counts", "Table", "check_whole_key", "counts_of", "table_of"]
+__all__ = ["COUNT_NAMES", "Counts", "Table", "check_whole_key", "counts_of", "table_of"]
 
 COUNT_NAMES = ("count", "len", "proportion")  # As pandas and Polars name them.
 # Other calls of pandas, Arrow and DuckDB name their counts so, but a file also has a size.
@@ -101,7 +101,8 @@ def counts_of(table: Table, key: Sequence[str]) -> Counts | None:
         return None
     if not key:
         check_whole_key(table, rest)
-    return Counts(tuple(key) or rest, record_counts(table.column(name), f"the column {name!r}"))
+    records = record_counts(table.column(name), lambda row: f"{name!r} in row {row + 1:,}")
+    return Counts(tuple(key) or rest, records)
 
 
 def check_whole_key(table: Table, names: Sequence[str]) -> None:

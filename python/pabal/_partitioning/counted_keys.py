@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 from numbers import Integral, Real
 from typing import Any
@@ -32,15 +32,16 @@ def counts_in(data: Any) -> list[tuple[Any, int]] | None:
     if (found := _columns(data)) is None:
         return None
     keys, numbers = found
-    return list(zip(keys, record_counts(numbers, "the counts"), strict=True))
+    counts = record_counts(numbers, lambda row: f"the count of {keys[row]!r}")
+    return list(zip(keys, counts, strict=True))
 
 
-def record_counts(numbers: list[Any], name: str) -> list[int]:
+def record_counts(numbers: list[Any], name_of: Callable[[int], str]) -> list[int]:
     """Return counts or shares as numbers of records. A missing one counts as 0."""
     numbers = [0 if one is None else one for one in numbers]
-    for one in numbers:
+    for row, one in enumerate(numbers):
         if not (isinstance(one, Real | Decimal) and 0 <= float(one) < math.inf):
-            raise ValueError(f"a count or a share must be 0 or more, but {one!r} is in {name}")
+            raise ValueError(f"{name_of(row)} must be a number of 0 or more, not {one!r}")
     if all(isinstance(one, Integral) or float(one).is_integer() for one in numbers):
         return list(map(int, numbers))
     total = math.fsum(shares := list(map(float, numbers)))

@@ -77,7 +77,7 @@ class Comparison:
     causes: dict[str, str] = field(default_factory=dict)
     same_member_share: float | None = None
     verdict: tuple[str, ...] = ()
-    _subject: str = ""
+    _subject: str = field(default="", compare=False)
 
     @property
     def differing(self) -> dict[Any, Places]:

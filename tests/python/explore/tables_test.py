@@ -103,7 +103,7 @@ def test_pandas_may_have_the_key_in_its_index_or_as_a_name():
 
 
 def test_a_count_is_not_negative():
-    with pytest.raises(ValueError, match="-1 is in the column 'count'"):
+    with pytest.raises(ValueError, match="'count' in row 2 must be a number of 0 or more"):
         explore.spread([{"shop": "a", "count": 2}, {"shop": "b", "count": -1}], 8)
     with pytest.raises(ValueError, match="or 1; not 2"):
         explore.spread(SHOPS, 8, weight=2)

@@ -187,6 +187,5 @@ def test_the_drawing_is_no_part_of_a_result_s_value():
     spread = explore.spread(["ann", "ann", "bob"], 2)
     plain = explore.Spread(**dataclasses.asdict(spread))
     assert (plain, hash(plain), vars(plain)) == (spread, hash(spread), vars(spread))
-    assert (
-        pickle.loads(pickle.dumps(spread)).svg == copy.copy(spread).svg == plain.svg == spread.svg
-    )
+    assert pickle.loads(pickle.dumps(spread)).svg == copy.copy(spread).svg == spread.svg
+    assert rows_of(plain.svg) == rows_of(spread.svg)

@@ -16,8 +16,8 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import Format, Serializer
+from pabal._partitioning.count_tables import COUNT_NAMES, table_of
 from pabal._partitioning.count_tables import counts_of as counts_of_table
-from pabal._partitioning.count_tables import table_of
 from pabal._partitioning.counted_keys import counts_in
 from pabal._partitioning.dataset import Dataset, dataset_of, decoded, is_text
 from pabal._partitioning.key_counts import Tally, sends_of_counts
@@ -246,13 +246,12 @@ def data_of(
 
 def _of_counts(data: Dataset, named: list[str]) -> Dataset | None:
     """Returns a row for each record, or for each of a sample, if the table is one of counts."""
-    if not (table := table_of(data.frame)) or not (counts := counts_of_table(table, named)):
+    if not (table := table_of(data.frame)):
         return None
-    if not named and counts.key[1:]:
-        raise ValueError(
-            f"the table may be counts of the key {list(counts.key)}: pass that as key=, or pass "
-            "weight=1 if each row is one record"
-        )
+    # Here the columns are candidates, so several of them are never one key unless they are named.
+    key = named or [name for name in table.names if name not in COUNT_NAMES][:1]
+    if not (counts := counts_of_table(table, key)):
+        return None
     if not (rows := sends_of_counts(counts.records).rows):
         raise ValueError("the data has no keys to advise on")
     return Dataset(
