@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from abc import ABC, abstractmethod
+from collections import deque
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from typing import TYPE_CHECKING, Any, Protocol
@@ -51,6 +52,7 @@ class Backend(ABC):
         self.wait_checks: list[Callable[[], None]] = []
         # Each gets the name of a topic that is about to be deleted, to stop using it.
         self.deletion_listeners: list[Callable[[str], None]] = []
+        self.marks: deque[tuple[float, str]] = deque(maxlen=10_000)  # In seconds since 1970.
         self._registry = registry
         self._client_files: Path | None = None  # Not in the data directory: they have passwords.
 
@@ -105,6 +107,10 @@ class Backend(ABC):
     def now(self) -> float:
         """Return the brokers' time, in seconds since 1970."""
         return since_1970()
+
+    def mark(self, text: str) -> None:
+        """Note an event for the cluster's timelines."""
+        self.marks.append((since_1970(), text))
 
     def announce_deletion(self, name: str) -> None:
         """Call the `deletion_listeners`, which may remove themselves."""

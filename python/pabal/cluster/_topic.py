@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from pabal.cluster._backend import Backend
     from pabal.cluster._broker import Broker
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
+    from pabal.tables._playing.player import Player
     from pabal.tables._options import Filter, HeadOptions
     from pabal.tables._reading.arrivals import Arrivals
     from pabal.tables._reading.frame_reading import FrameReader
@@ -395,6 +396,68 @@ class Topic(TopicHandle):
             self._keys.note_written(sender.count)
         self._written = sender.headers
         return sender.count
+
+    def play(
+        self,
+        data: object,
+        *,
+        rate: float | None = None,
+        time: str | None = None,
+        speed: float | None = None,
+        key: Key = None,
+        repeat: bool = True,
+        producer: object = None,
+        key_serializer: Serializer | Format | None = None,
+        value_serializer: Serializer | Format | None = None,
+        **options: Any,
+    ) -> Player:
+        """Send rows in the background, at a rate or at their recorded pace, and return at once.
+
+        Each record gets the time at which it is sent. Use the result in a ``with`` block, or call
+        its `pabal.tables.Player.stop`.
+
+        Parameters
+        ----------
+        data, key, key_serializer, value_serializer
+            As for `write`.
+        rate : float, optional
+            The records per second.
+        time : str, optional
+            Instead of a rate, the field whose times give the pace. Records that you have read
+            from a topic bring their own. A row that is older than the one before follows at once.
+        speed : float, optional
+            How many times as fast as recorded the rows are sent.
+        repeat : bool
+            Whether to begin again after the last row. An iterator is always read only once.
+        producer : object, optional
+            Your own producer of pabal, confluent-kafka or kafka-python, or a function of a key and
+            a value. It gets them as bytes, and chooses their partitions. It is not closed.
+        **options
+            `pabal.tables.FileOptions`, and without ``producer`` the settings of `pabal.Producer`.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> with orders.play([{"guest": "ann"}, {"guest": "bob"}], key="guest", rate=100):
+        ...     _ = cluster.wait_until(lambda: len(orders) >= 3)
+        >>> orders.head(3).keys
+        ['ann', 'bob', 'ann']
+        """
+        from pabal.cluster._playing import Pace, play
+        from pabal.tables._writing.chunks import Recipe
+
+        check_may_change(self._login({}), f"writing to {self._name}")
+        pace = Pace.checked(rate, time, speed, repeat)
+        described = requests.topics.describe(self._admin().within(30.0), self._name)
+        schemas = self._schemas(key=key_serializer, value=value_serializer)
+        recipe = Recipe(self._name, key, time, key_serializer, value_serializer, schemas)
+        key_format = recipe.key_format = cache(partial(self._key_format, described))
+        if key is not None and recipe.key_serializer is None:
+            recipe.follow(key_format())
+        if key is not None and producer is None and "partitioner" not in options:
+            options["partitioner"] = key_format().partitioner
+        rows = data.read() if isinstance(data, Topic) else data
+        return play(self._site, recipe, rows, pace, producer, options)
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """Read and decode all records that the topic has now. The result displays as a table.

@@ -3,6 +3,7 @@ from ._options import FileOptions as FileOptions
 from ._options import FrameOptions as FrameOptions
 from ._options import ReadOptions as ReadOptions
 from ._options import WaitOptions as WaitOptions
+from ._playing.player import Player as Player
 from ._row import Row as Row
 from ._row_headers import RowHeaders as RowHeaders
 from ._row_list import Rows as Rows

@@ -14,9 +14,9 @@ from pabal._console.actions import faults
 from pabal._console.actions.action import Action, Outcome, action
 from pabal._console.live.bench import MOST_GROUPS, Bench, OwnCluster
 from pabal._console.live.members import Team
-from pabal._console.live.playlist import Outgoing
 from pabal._console.live.sender import ACKS, KEYS, VALUE
 from pabal._console.local_cluster import can_join, outages_of
+from pabal.tables._playing.records import Outgoing
 
 COMMITS = (1, 5, 10)
 MOST_MEMBERS = 6  # In each group.

@@ -7,29 +7,21 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
 
 from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._console.variables import variable_of
-from pabal._rows.changes import Headers
 from pabal.tables._options import FileOptions
+from pabal.tables._playing.records import Outgoing, encoded
 from pabal.tables._writing import writing
 from pabal.tables._writing.chunks import Key, Recipe
 
-__all__ = ["Outgoing", "Playlist", "playlist_of"]
+__all__ = ["Playlist", "playlist_of"]
 
 # At the highest rate, these rows last for 40 minutes.
 _MOST_ROWS, _MOST_BYTES = 50_000, 64 << 20
 _INSPECTED_ROWS = 100
-
-
-class Outgoing(NamedTuple):
-    """A record to send."""
-
-    key: str | bytes | None
-    value: str | bytes | None
-    headers: Headers = ()
 
 
 class Playlist:
@@ -67,7 +59,7 @@ class Playlist:
     def choose(self, key: Key) -> None:
         """Encode the rows with another key. If that fails, the present one stays."""
         records, size_bytes, is_cut = list[Outgoing](), 0, False
-        for record in self._encoded(key):
+        for record in encoded(self._data, Recipe(self._topic, key), self._options):
             if is_cut := len(records) == _MOST_ROWS or size_bytes > _MOST_BYTES:
                 break
             records.append(record)
@@ -86,15 +78,6 @@ class Playlist:
             key = f", key={name}" if (name := _python_for(self.key)) else ""
         options = "".join(f", {name}={value!r}" for name, value in self._options.items())
         return f"{cluster}.topic({self._topic!r}).write({rows}{key}{options})  # {remark}"
-
-    def _encoded(self, key: Key) -> Iterator[Outgoing]:
-        recipe = Recipe(self._topic, key)
-        chunks = writing.chunks_of(self._data, recipe, self._options)
-        if key is None and (labels := writing.labels_of(self._data)) is not None:
-            chunks = writing.naming_key(writing.with_keys(chunks, labels, recipe), recipe)
-        for chunk in chunks if key is None else writing.naming_key(chunks, recipe):
-            for index, value in enumerate(chunk.values):
-                yield Outgoing(chunk.keys[index] if chunk.keys else None, value, chunk.headers)
 
 
 def playlist_of(topic: str, data: object, key: Key, options: Mapping[str, Any]) -> Playlist | None:

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
-from pabal._base import real_time
 from pabal._client.producing.producer import Producer
 from pabal._console.live.news import THREAD_NAME, News, as_own_thread, spoken
-from pabal._console.live.playlist import Outgoing, Playlist
+from pabal._console.live.playlist import Playlist
 from pabal._partitioning.key_counts import key_text
 from pabal.errors import PabalError
+from pabal.tables._playing.outlets import Outlet
+from pabal.tables._playing.player import Player
+from pabal.tables._playing.records import Outgoing
 
 if TYPE_CHECKING:
     from pabal._core import DeliveryFuture
@@ -61,10 +63,10 @@ class Sender:
         self._playlist = playlist
         self._numbers = count()
         self._is_failing = False
-        self._lock = threading.Condition()  # Guards the rest, and announces a new rate.
+        self._lock = threading.Lock()  # Guards the rest.
         self._producers: dict[tuple[str, int], Producer] = {}
         self._sent: dict[int, Sent] = {}
-        self._stream: threading.Thread | None = None
+        self._player: Player | None = None
         self._is_closed = False
 
     @property
@@ -77,7 +79,7 @@ class Sender:
         self, outgoing: Outgoing, partition: int | None = None, *, is_announced: bool = True
     ) -> None:
         """Send a record, without waiting for the answer."""
-        key, value, headers = outgoing
+        key, value, headers, _ = outgoing
         record = Sent(next(self._numbers), key_text(key), self.acks)
         delivery = self._producer(record.acks).send(
             self._topic, value, key=key, partition=partition, headers=list(headers)
@@ -96,10 +98,11 @@ class Sender:
         """Send so many records a second from now on, with the rows or the keys in turn."""
         with self._lock:
             self.rate = rate
-            self._lock.notify()
-            if self._stream is None:
-                self._stream = threading.Thread(target=self._run, name=THREAD_NAME, daemon=True)
-                self._stream.start()
+            if self._player is not None:
+                self._player.rate = rate
+            elif not self._is_closed:
+                outlet = Outlet(self._send_quietly)
+                self._player = Player(self._stream(), outlet, rate=rate, name=THREAD_NAME)
 
     def mark_lost(self, record: Sent) -> None:
         """Note that the leader lacks a record that was acknowledged."""
@@ -109,13 +112,14 @@ class Sender:
         """Stop sending, and drop the records that wait."""
         with self._lock:
             self._is_closed = True
-            self._lock.notify()
+            if self._player is not None:
+                self._player.rate = 0
         for producer in self._producers.values():
             # The picture has shown each failure, which closing would log and raise.
             with as_own_thread(), suppress(PabalError, TimeoutError):
                 producer.close(0)
-        if self._stream:
-            self._stream.join()
+        if self._player is not None:
+            self._player.stop()
 
     def _producer(self, acks: str) -> Producer:
         with self._lock:
@@ -146,21 +150,17 @@ class Sender:
             where = f"partition {partition}, offset {offset}"
             self._news.add("good", f"{who} {spoken(record.key)}: acknowledged at {where}.")
 
-    def _run(self) -> None:
-        samples, sent_at = [Outgoing(key, VALUE) for key in KEYS], real_time.monotonic()
+    def _stream(self) -> Iterator[Outgoing]:
+        samples = [Outgoing(key, VALUE) for key in KEYS]
         for turn in count():
-            with self._lock:
-                if self.rate and not self._is_closed:
-                    self._lock.wait(real_time.time_until(sent_at + 1 / self.rate))
-                self._lock.wait_for(lambda: self.rate or self._is_closed)
             records = self._playlist.records if self._playlist else samples
-            outgoing, sent_at = records[turn % len(records)], real_time.monotonic()
-            try:
-                self.send(outgoing, is_announced=False)
-            except (PabalError, RuntimeError, TimeoutError, ValueError) as error:
-                if self._is_closed:
-                    return
-                self._report(key_text(outgoing.key), error, is_announced=False)
+            yield records[turn % len(records)]
+
+    def _send_quietly(self, outgoing: Outgoing) -> None:
+        try:
+            self.send(outgoing, is_announced=False)
+        except (PabalError, RuntimeError, TimeoutError, ValueError) as error:
+            self._report(key_text(outgoing.key), error, is_announced=False)
 
     def _report(self, key: str, error: Exception, *, is_announced: bool) -> None:
         """Of a stream's failures in a row, only the first is worth a sentence."""
