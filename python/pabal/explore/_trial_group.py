@@ -8,13 +8,16 @@ from itertools import cycle, pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple, Protocol, Self, Unpack
 
-from pabal._base.arguments import Connected, GroupName, TopicName, text, topic_names
+from pabal._base.arguments import Connected, GroupName, TopicName, text, topic_names, whole
 from pabal._base.display import COLORS, legend_below, plot_axes
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic
+from pabal._base.real_time import monotonic, time_until
+from pabal._host import ending
 from pabal._partitioning.fonts import make_readable
 from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.records import Record
+from pabal.cluster._cluster import Cluster, parts_of
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -25,7 +28,11 @@ if TYPE_CHECKING:
 
 __all__ = ["Ownership", "Pause", "TrialGroup"]
 
+Work = Duration | Callable[[Record], Duration]
+_Cost = Callable[[Record], float]
+
 _POLL_SECONDS = 0.02
+_MOST_MADE_UP = 0.1  # Seconds. A longer pause, such as that of a rebalance, is lost time.
 
 
 class _Topic(Protocol):
@@ -87,7 +94,7 @@ class Pause(NamedTuple):
 
 
 class TrialGroup(Connected):
-    """A consumer group whose members run in threads, and discard the records that they read.
+    """A stand-in for an application: consumers in threads, which discard what they read.
 
     Parameters
     ----------
@@ -97,6 +104,12 @@ class TrialGroup(Connected):
         The id of a group without other members.
     *topics : str
         The topics that all members subscribe to.
+    members : int
+        So many members join at once, with the names ``"consumer 1"``, ``"consumer 2"`` and so on.
+        The group is returned when it is stable.
+    work : str, timedelta, float or callable
+        How long a member takes for each record, in seconds; or a function that returns this for
+        a `pabal.Record`. The member waits for that time, and so needs no processor.
     **config
         The members' settings, as for `pabal.Consumer`. By default they begin at the earliest
         offset, and poll one record at a time.
@@ -119,6 +132,8 @@ class TrialGroup(Connected):
         cluster: _Cluster,
         name: GroupName,
         *topics: TopicName,
+        members: int = 0,
+        work: Work = 0.0,
         **config: Unpack[ConsumerSettings],
     ) -> None:
         self._topics = topic_names(topics)
@@ -135,19 +150,29 @@ class TrialGroup(Connected):
         self._changes: list[tuple[float, str]] = []
         self._begin = monotonic()
         self._end: float | None = None
+        self._work = _cost_of(work)
+        try:
+            for number in range(1, whole(members, "members") + 1):
+                self.join(f"consumer {number}", wait=False)
+            self.wait_until_stable()
+        except BaseException as error:
+            with ending.noted_in(error, "closing the trial group"):
+                self.close()
+            raise
 
     def join(
-        self, name: str, *, work: Duration = 0.0, wait: bool = True, timeout: Duration = 30.0
+        self, name: str, *, work: Work | None = None, wait: bool = True, timeout: Duration = 30.0
     ) -> None:
         """Start a member, and wait until the group has rebalanced.
 
         Parameters
         ----------
         name : str
-            The member's name and client id.
-        work : timedelta or float
-            How long the member takes for each record, in seconds. Like any consumer, it notices a
-            rebalance only when it polls again.
+            The member's name and client id. If a member of another trial group has that id, the
+            group's name is added to it, so that a timeline can tell their fetches apart.
+        work : str, timedelta, float or callable, optional
+            How long this member takes for each record; by default as long as the group's others.
+            Like any consumer, it notices a rebalance only when it polls again.
         wait : bool
             False returns at once; `wait_until_stable` then waits for several changes together.
         """
@@ -155,11 +180,16 @@ class TrialGroup(Connected):
             raise RuntimeError("the trial group is closed")
         if text(name, "name") in self._members:
             raise ValueError(f"{name!r} is already a member")
-        config: ConsumerSettings = {**self._config, "group_id": self._group.id, "client_id": name}
+        taken = {one.client_id for one in _running.copy() if one.cluster is self._cluster}
+        config: ConsumerSettings = {
+            **self._config,
+            "group_id": self._group.id,
+            "client_id": f"{name} of {self._group.id}" if name in taken else name,
+        }
+        cost = self._work if work is None else _cost_of(work)
         now = self._now()
-        member = _Member(name, seconds(work, "work"), self._cluster, self._topics, config)
-        self._members[name] = member
-        self._changes.append((now, f"{name} joins"))
+        self._members[name] = _Member(name, cost, self._cluster, self._topics, config)
+        self._note(now, f"{name} joins")
         if wait:
             self.wait_until_stable(timeout=timeout)
 
@@ -167,7 +197,7 @@ class TrialGroup(Connected):
         """Close a member, and wait until the group has rebalanced."""
         if name not in self._members:
             raise ValueError(f"{name!r} is not a member; the members are {list(self._members)}")
-        self._changes.append((self._now(), f"{name} leaves"))
+        self._note(self._now(), f"{name} leaves")
         member = self._members.pop(name)
         self._former.append(member)
         member.stop()
@@ -187,6 +217,11 @@ class TrialGroup(Connected):
         self._cluster.wait_until(self._has_ended_rebalance, what=what, timeout=timeout)
         for member in self._members.values():
             member.check()
+
+    @property
+    def members(self) -> list[str]:
+        """The names of the members, in the order in which they joined."""
+        return list(self._members)
 
     @property
     def assignment(self) -> dict[str, str]:
@@ -275,6 +310,11 @@ class TrialGroup(Connected):
         state = counted(len(self._members), "member") if self._end is None else "closed"
         return f"<pabal.explore.TrialGroup {self._group.id!r}: {state}>"
 
+    def _note(self, now: float, change: str) -> None:
+        self._changes.append((now, change))
+        if isinstance(self._cluster, Cluster):
+            parts_of(self._cluster).mark(change)
+
     def _now(self) -> float:
         return monotonic() - self._begin if self._end is None else self._end
 
@@ -285,7 +325,7 @@ class TrialGroup(Connected):
     def _has_ended_rebalance(self) -> bool:
         if not self._members or any(member.error for member in self._members.values()):
             return True
-        owned = {name: sorted(member.owned()) for name, member in self._members.items()}
+        owned = {member.client_id: sorted(member.owned()) for member in self._members.values()}
         members = self._group.members
         return (
             owned == {member.client_id: sorted(member.assignment) for member in members}
@@ -299,9 +339,9 @@ class _Member:
     """A consumer in a thread of its own, with the times at which it got and lost partitions."""
 
     def __init__(
-        self, name: str, work: float, cluster: _Cluster, topics: list[str], config: ConsumerSettings
+        self, name: str, work: _Cost, cluster: _Cluster, topics: list[str], config: ConsumerSettings
     ) -> None:
-        self.name = name
+        self.name, self.client_id, self.cluster = name, config["client_id"], cluster
         self.began = monotonic()
         self.error: Exception | None = None
         self._work = work
@@ -313,6 +353,7 @@ class _Member:
             *topics, on_assigned=self._assigned, on_revoked=self._revoked, **config
         )
         self._thread = threading.Thread(target=self._run, name=f"pabal-{name}", daemon=True)
+        _running.add(self)
         self._thread.start()
 
     def owned(self) -> list[tuple[str, int]]:
@@ -337,11 +378,25 @@ class _Member:
     def _run(self) -> None:
         try:
             with self._consumer:
-                while not self._stopping.is_set():
-                    self._stopping.wait(self._work * len(self._consumer.poll(_POLL_SECONDS)))
+                self._work_until_stopped()
         except Exception as error:  # Raised by `check`.
             self.error = error
         self._revoked(self.owned())
+        _running.discard(self)
+
+    def _work_until_stopped(self) -> None:
+        # The time of polls and of late wake-ups is taken off the next wait, so that a member with
+        # a backlog handles exactly one record for each `work` that passes.
+        done = monotonic()
+        while not self._stopping.is_set():
+            if records := self._consumer.poll(0):
+                done = max(done, monotonic() - _MOST_MADE_UP)
+            else:
+                records = self._consumer.poll(_POLL_SECONDS)
+                done = monotonic()
+            done += sum(map(self._work, records))
+            if left := time_until(done):
+                self._stopping.wait(left)
 
     def _assigned(self, partitions: Iterable[TopicPartition]) -> None:
         with self._lock:
@@ -353,6 +408,16 @@ class _Member:
             for partition in partitions:
                 if (since := self._owned_since.pop(partition, None)) is not None:
                     self._past.append((partition, since, monotonic()))
+
+
+_running: set[_Member] = set()  # The members of all trial groups.
+
+
+def _cost_of(work: Work) -> _Cost:
+    if callable(work):
+        return lambda record: seconds(work(record), "the result of work")
+    fixed = seconds(work, "work")
+    return lambda _: fixed
 
 
 def _label(partition: tuple[str, int]) -> str:

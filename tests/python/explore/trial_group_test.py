@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 
 import pytest
@@ -58,3 +59,19 @@ def test_the_error_of_a_member_is_raised(
     group = TrialGroup(pabal_cluster, name, name, group_remote_assignor="unknown")
     with group, pytest.raises(PabalError, match="unknown"):
         group.join("ann")
+
+
+def test_members_take_the_time_that_each_record_costs(pabal_cluster, pabal_topic):
+    pabal_topic.write(["10ms", "30ms"] * 10, partition=0)
+    began = time.monotonic()
+    with TrialGroup(
+        pabal_cluster,
+        "kitchen",
+        pabal_topic,
+        members=2,
+        work=lambda record: record.value.decode(),
+        auto_commit_interval_ms=10,
+    ) as group:
+        assert group.members == ["consumer 1", "consumer 2"]
+        pabal_cluster.group("kitchen").wait_until_committed()
+        assert time.monotonic() - began >= 0.4
