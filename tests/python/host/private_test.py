@@ -47,3 +47,17 @@ def test_state_below_a_relative_folder_is_found(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", "state")
     assert make_state_directory("streams").samefile(tmp_path / "state" / "pabal" / "streams")
+
+
+def test_a_file_is_synced_before_it_gets_its_name_and_its_folder_after(tmp_path, monkeypatch):
+    synced = []
+
+    def note(descriptor):
+        status = os.fstat(descriptor)
+        what = "folder" if stat.S_ISDIR(status.st_mode) else status.st_size
+        synced.append((what, (tmp_path / "key").exists()))
+
+    monkeypatch.setattr("pabal._host.private.sync_file", note)
+    monkeypatch.setattr("pabal._host.durability.sync_file", note)
+    write_private(tmp_path / "key", "new")
+    assert synced == [(3, False), ("folder", True)]
