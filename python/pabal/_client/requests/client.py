@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import _core
 from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
+from pabal._client.requests.patience import Attempt
 
 if TYPE_CHECKING:
     from pabal._client.client_security import ClientSecurity
@@ -80,6 +81,7 @@ class Client:
         self.refusals: Refusals | None = None
         self.is_patient = self.is_unattended = False
         self._deadline: float | None = None
+        self._overruns: list[KafkaError] = []  # Shared by the views that share the deadline.
         self._security: ClientSecurity | None = None
 
     @classmethod
@@ -125,11 +127,34 @@ class Client:
             return answer_seconds(self.timeout, self._deadline)
         return self.left
 
+    @property
+    def outlasts_freezes(self) -> bool:
+        """Whether attempts are brief. That needs other brokers, and a view that retries."""
+        has_others = len(self.addresses) > 1 or "," in self.servers
+        return has_others and self.silent is None and not self.is_unattended
+
     def within(self, seconds: float | None = None) -> Client:
         """Return a view whose requests together end within ``seconds``, by default `left`."""
         view = self._view()
         view._deadline = monotonic() + (self.left if seconds is None else seconds)
+        if seconds is not None or self._deadline is None:
+            view._overruns = []
         return view
+
+    def note_failure(self, error: KafkaError) -> None:
+        """Remember the error of a request that got no response, if it has used up the time."""
+        if self._deadline is not None and not self.left:
+            self._overruns.append(error)
+
+    @property
+    def overrun(self) -> KafkaError | None:
+        """The error of the request that has used up the time of this view.
+
+        Later requests fail with it. If they were sent, they would blame a healthy broker.
+        """
+        if self._overruns and self._deadline is not None and not self.left:
+            return self._overruns[0].with_traceback(None)
+        return None
 
     def without_retries(self, timeout: float) -> Client:
         """Return a view for monitoring, which prefers a partial result to a late one.
@@ -179,12 +204,17 @@ class Client:
         from pabal import errors
 
         view = self.within()
+        if overrun := view.overrun:
+            raise overrun
+        since = monotonic() if self.outlasts_freezes else None
         for _ in view.attempts():
+            attempt = Attempt(view.answer_seconds, since)
             try:
-                found = self.connections.metadata(topics, with_partitions, view.answer_seconds)
+                found = self.connections.metadata(topics, with_partitions, attempt.seconds)
             except errors.KafkaError as error:
                 failure = error
-                if not self.repeats_after(error):
+                view.note_failure(error)
+                if not (self.repeats_after(error) or attempt.was_cut_short(error)):
                     break
             else:
                 self.addresses.clear()

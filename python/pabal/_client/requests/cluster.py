@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from pabal import errors
 from pabal._client.requests.client import Client
-from pabal._client.requests.results import Message, error_in, failed_parts
+from pabal._client.requests.results import Message, Results, error_in, failed_parts
 from pabal._client.requests.routes import BROKER
-from pabal._client.requests.sending import Api, client_software, send
+from pabal._client.requests.sending import UNREACHABLE, Api, client_software, send
 from pabal._protocol.descriptions import BrokerNode, ClusterDescription, FeatureDescription
 
 __all__ = [
     "UPGRADE_TYPES",
     "api_versions",
+    "ask_running",
     "describe",
     "describe_controllers",
     "describe_features",
@@ -55,6 +56,19 @@ def describe_registered(client: Client) -> ClusterDescription:
 def running_brokers(client: Client) -> list[int]:
     """Return the ids of the brokers that serve clients."""
     return [one.id for one in describe(client).brokers]
+
+
+def ask_running[V](client: Client, ask: Callable[[list[int]], Results[int, V]]) -> Results[int, V]:
+    """Call ``ask`` with the running brokers, and again if one has left instead of answering.
+
+    The others have then taken over its groups and partitions, perhaps after they had answered.
+    """
+    brokers = running_brokers(client)
+    while True:
+        results = ask(brokers)
+        silent = {one for one, error in results.errors.items() if isinstance(error, UNREACHABLE)}
+        if not silent or not client.left or silent <= set(brokers := running_brokers(client)):
+            return results
 
 
 def describe_controllers(client: Client) -> ClusterDescription:

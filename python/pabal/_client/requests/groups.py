@@ -74,12 +74,17 @@ def list_by_broker(client: Client, brokers: Iterable[int]) -> Results[int, list[
 def list_all(client: Client) -> list[GroupListing]:
     """Return the groups in order, with a warning for each broker whose groups are missing."""
     client = client.within()
-    # Metadata leaves out fenced brokers. Their groups are missing unless a replica took over.
-    away = topics.leaderless_replicas(client, OFFSETS_TOPIC)
-    results = list_by_broker(client, cluster.running_brokers(client))
-    for broker in sorted(away):
-        message = f"broker {broker}: its partitions of {OFFSETS_TOPIC} have no leader"
-        results.errors.setdefault(broker, errors.CoordinatorNotAvailableError(message))
+
+    def ask_all(brokers: list[int]) -> Results[int, list[GroupListing]]:
+        # Metadata leaves out fenced brokers. Their groups are missing unless a replica took over.
+        away = topics.leaderless_replicas(client, OFFSETS_TOPIC)
+        results = list_by_broker(client, brokers)
+        for broker in sorted(away):
+            message = f"broker {broker}: its partitions of {OFFSETS_TOPIC} have no leader"
+            results.errors.setdefault(broker, errors.CoordinatorNotAvailableError(message))
+        return results
+
+    results = cluster.ask_running(client, ask_all)
     # A group that moves meanwhile is in two responses.
     groups = {one.id: one for own in results.some("groups").values() for one in own}
     return [groups[name] for name in sorted(groups)]

@@ -86,7 +86,7 @@ def spans(
     """Return where each log starts and ends. Starts are read first, so none lies beyond its end."""
     starts = at(client, partitions, LOG_START, leaders=leaders)
     ends = at(client, starts.found, LOG_END, leaders=starts.brokers)
-    ends.errors |= starts.errors
+    ends.errors = starts.errors | ends.errors  # The first ones may have caused the others.
     return ends.map_items(lambda one, end: Span(min(starts.found[one], end), end))
 
 

@@ -144,8 +144,9 @@ def size_of_topic(client: Client, topic: TopicDescription) -> int:
     """Return the bytes in a topic's replicas, with a warning for those that cannot be measured."""
     client = client.within()
     holders = {broker for partition in topic.partitions for broker in partition.replicas}
-    running = holders.intersection(cluster.running_brokers(client))
-    found = log_dirs_of_each(client, running).all()
+    found = cluster.ask_running(
+        client, lambda running: log_dirs_of_each(client, holders.intersection(running))
+    ).all()
     for broker in sorted(holders):
         if broker not in found or any(directory.error for directory in found[broker]):
             warn(f"the size of {topic.name} is incomplete: broker {broker} or its disk is down")

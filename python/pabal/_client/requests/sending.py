@@ -9,8 +9,10 @@ from typing import Any, NamedTuple
 
 from pabal import _core, errors
 from pabal._base.arguments import INT32
+from pabal._base.real_time import monotonic
 from pabal._client.read_only import refusal
 from pabal._client.requests.client import Client
+from pabal._client.requests.patience import Attempt
 from pabal._client.requests.results import REFUSALS, Message, Results, error_in, failed_parts
 from pabal._protocol.record_codec import Cursor, Malformed, decode, encode_pieces
 from pabal._protocol.record_layouts import APIS
@@ -181,7 +183,11 @@ attempts = Client.attempts
 def require(client: Client, api: Api) -> None:
     """Raise `UnsupportedVersionError` unless the cluster serves ``api``, which is not called."""
     probe = (_ANY, APIS[api.name][0], -1, b"")
-    ((code, address, version, body),) = _exchange_checked(client.within(), api, [probe])
+    client, since = client.within(), monotonic()
+    for _ in attempts(client):
+        if not (client.outlasts_freezes and _ping(client, {_ANY}, since)):
+            break
+    ((code, address, version, body),) = _exchange_checked(client, api, [probe], client.left)
     if error := _failure(api, code, address, version, body):
         raise error
 
@@ -194,7 +200,7 @@ def client_software() -> Message:
 
 
 def _exchange_checked(
-    client: Client, api: Api, requests: list[_Encoded]
+    client: Client, api: Api, requests: list[_Encoded], seconds: float
 ) -> list[tuple[int, str, int, bytes]]:
     """Send the requests, and check again for each broker that seems to lack the API.
 
@@ -202,7 +208,7 @@ def _exchange_checked(
     not among them. It would thus never notice that the broker has restarted with further APIs. A
     ping does notice, and opens a new connection.
     """
-    answers = client.connections.exchange(requests, client.answer_seconds)
+    answers = client.connections.exchange(requests, seconds)
     unsupported = [
         index
         for index, (code, _, version, _) in enumerate(answers)
@@ -217,12 +223,17 @@ def _exchange_checked(
     return answers
 
 
-def _ping(client: Client, brokers: set[int]) -> None:
-    """Send one request to each broker. An error is left for the next request to report."""
+def _ping(client: Client, brokers: set[int], since: float | None = None) -> dict[int, KafkaError]:
+    """Send one request to each broker, and return those that stay silent in a brief `Attempt`.
+
+    Any other error is left for the next request to report.
+    """
     call = _Call(
         client, _PING, brokers, lambda _: client_software(), lambda *_: (), lambda own, _: [own]
     )
+    call.since = since or call.since
     call.attempt({broker: broker for broker in brokers}, is_retry=False)
+    return call.silent
 
 
 def _failure(api: Api, code: int, address: str, version: int, body: bytes) -> KafkaError | None:
@@ -241,7 +252,11 @@ def _resource(subject: object) -> object:
 
 
 class _Call[K]:
-    """The state of one `ask`: what is settled, and which subjects need another attempt."""
+    """The state of one `ask`: what is settled, and which subjects need another attempt.
+
+    A request that only reads gets a brief first attempt. Any other is sent only once its broker has
+    answered a ping, and then gets all the time: a write cannot be repeated, and a read may be slow.
+    """
 
     def __init__(
         self,
@@ -262,10 +277,15 @@ class _Call[K]:
         self.results: Results[K, Message] = Results()
         self.pending = list(dict.fromkeys(subjects))
         self.throttled_seconds = 0.0
+        self.since = monotonic()
+        self.silent: dict[int, KafkaError] = {}  # The brokers that brief attempts have not reached.
 
     def attempt(self, brokers: Mapping[K, int | KafkaError] | None, *, is_retry: bool) -> None:
         subjects, self.pending = self._not_refused(self.pending), []
         self.throttled_seconds = 0.0
+        if overrun := self._client.overrun:
+            self.results.errors = dict.fromkeys(subjects, overrun) | self.results.errors
+            return
         if brokers is None:
             try:
                 brokers = self._api.route.find(self._client, subjects, is_retry)
@@ -281,8 +301,14 @@ class _Call[K]:
                 self._fail(subject, broker, retry=isinstance(broker, self._passing))
         for broker, error in (self._client.silent or {}).items():
             self._unanswered(broker, by_broker.pop(broker, []), error)
+        since = self.since if self._client.outlasts_freezes else None
+        if since and by_broker and (self.silent or not _core.only_reads(self._key)):
+            for broker, error in _ping(self._client, set(by_broker), since).items():
+                self._postpone(broker, by_broker.pop(broker), error)
+            since = None
         for _ in range(_MOST_VERSION_CHANGES):
-            by_broker = by_broker and self._exchange(by_broker)
+            attempt = Attempt(self._client.answer_seconds, since)
+            by_broker = by_broker and self._exchange(by_broker, attempt)
         for broker, own in by_broker.items():
             self._unanswered(
                 broker, own, errors.NetworkError("the broker's versions keep changing")
@@ -299,7 +325,7 @@ class _Call[K]:
                 allowed.append(subject)
         return allowed
 
-    def _exchange(self, by_broker: dict[int, list[K]]) -> dict[int, list[K]]:
+    def _exchange(self, by_broker: dict[int, list[K]], attempt: Attempt) -> dict[int, list[K]]:
         """Returns the subjects that were not sent, because their broker has another version."""
         client, api = self._client, self._api
         timeout = {}
@@ -316,12 +342,15 @@ class _Call[K]:
                 requests.append((broker, self._key, version, *pieces))
                 asked.append((broker, version, own))
         unsent: dict[int, list[K]] = {}
-        answers = _exchange_checked(client, api, requests)
+        answers = _exchange_checked(client, api, requests, attempt.seconds)
         for (broker, guess, own), (code, address, version, body) in zip(
             asked, answers, strict=True
         ):
             self.results.brokers |= dict.fromkeys(own, broker)
-            if error := _failure(api, code, address, version, body):
+            error = _failure(api, code, address, version, body)
+            if error and attempt.was_cut_short(error):
+                self._postpone(broker, own, error)
+            elif error:
                 self._unanswered(broker, own, error)
             elif version != guess:
                 client.versions[broker, api.name] = version
@@ -378,10 +407,16 @@ class _Call[K]:
         elif self._client.refusals is not None and type(error) in REFUSALS:
             self._client.refusals[self._api, _resource(subject)] = error
 
+    def _postpone(self, broker: int, subjects: list[K], error: KafkaError) -> None:
+        self.silent[broker] = error
+        self.results.errors |= dict.fromkeys(subjects, error)
+        self.pending += subjects
+
     def _unanswered(self, broker: int, subjects: list[K], error: KafkaError) -> None:
         if not isinstance(error, UNREACHABLE):
             self.results.errors |= dict.fromkeys(subjects, error)
             return
+        self._client.note_failure(error)
         for subject in subjects:
             self.results.errors.setdefault(subject, error)  # An earlier error explains more.
         if self._client.repeats_after(error):

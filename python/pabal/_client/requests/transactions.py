@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from pabal import errors
+from pabal._base.real_time import monotonic
 from pabal._client.requests import cluster, topics
 from pabal._client.requests.client import Client
+from pabal._client.requests.patience import Attempt
 from pabal._client.requests.results import Message, Results, time_of
 from pabal._client.requests.routes import (
     BROKER,
@@ -165,9 +167,11 @@ def _listed(
 ) -> dict[str, TransactionListing]:
     """A broker that fails hands its ids to those that have answered, so all are asked again."""
     failures: list[KafkaError] = []
+    since = monotonic() if client.outlasts_freezes else None
     for _ in attempts(client):
         is_leaderless = topics.leaderless_replicas(client, STATE_TOPIC)
-        brokers, once = cluster.running_brokers(client), client.without_retries(client.left / 2)
+        brokers = cluster.running_brokers(client)
+        once = client.without_retries(Attempt(client.left, since).seconds)
         results = list_by_broker(once, brokers, states, older_than_ms=older_than_ms)
         found = results.all(errors.RetriableError, *UNREACHABLE)
         listed = {one.id: one for own in found.values() for one in own}

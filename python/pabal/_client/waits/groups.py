@@ -14,6 +14,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.requests import Client
+from pabal._client.requests.patience import BRIEF_SECONDS
 from pabal._client.waits import inputs
 from pabal._client.waits.loop import NotYet, Wait, local_cluster
 from pabal._protocol.descriptions import (
@@ -190,7 +191,8 @@ def _described(client: Client, group_id: str) -> GroupDescription:
 def other_groups(client: Client, group_id: str) -> list[GroupListing]:
     """Return the other groups of the brokers that answer, without waiting for those that do not."""
     brokers = requests.cluster.running_brokers(client)
-    listed = requests.groups.list_by_broker(client.without_retries(client.left), brokers)
+    once = client.without_retries(min(client.left, BRIEF_SECONDS))
+    listed = requests.groups.list_by_broker(once, brokers)
     return [one for own in listed.found.values() for one in own if one.id != group_id]
 
 
