@@ -119,6 +119,8 @@ clock_advances = ClockAdvances()
 open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
 connected_clusters: weakref.WeakSet[OpenCluster] = weakref.WeakSet()
+# Why they cannot be used, for the addresses of clusters that ended with a worker's import.
+dead_addresses: dict[str, str] = {}
 # Called with the parts of each cluster that has started.
 start_watchers: list[Callable[[Any], None]] = []
 
@@ -148,8 +150,11 @@ def located(
     True
     """
     if not isinstance(address, ClusterHandle):
+        if isinstance(address, str) and address in dead_addresses:
+            raise RuntimeError(dead_addresses[address])
         return address, dict(settings)
     if (backend := backend_of(address)) is None:
+        located(address.bootstrap_servers, settings)  # It may know a better reason.
         raise RuntimeError(f"{address!r} is not an open pabal.Cluster")
     arguments = backend.client_arguments(settings)
     return arguments.pop("bootstrap_servers"), arguments

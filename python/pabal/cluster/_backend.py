@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import weakref
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Container, Mapping, Sequence
@@ -41,6 +42,7 @@ class Backend(ABC):
     """The logins, services and admin connection of a local or a remote cluster."""
 
     is_read_only = False
+    lacks_its_data = False  # It stands in for a cluster whose folder it must not open.
 
     def __init__(self, owner: object, registry: str | RegistryClient | None = None) -> None:
         self.owner = owner  # The object that users hold.
@@ -53,6 +55,7 @@ class Backend(ABC):
         # Each gets the name of a topic that is about to be deleted, to stop using it.
         self.deletion_listeners: list[Callable[[str], None]] = []
         self.marks: deque[tuple[float, str]] = deque(maxlen=10_000)  # In seconds since 1970.
+        self._clients: weakref.WeakSet[Closable] = weakref.WeakSet()
         self._registry = registry
         self._client_files: Path | None = None  # Not in the data directory: they have passwords.
 
@@ -145,7 +148,8 @@ class Backend(ABC):
         return next(urls, self._registry)
 
     def adopt[C: Closable](self, client: C) -> C:
-        """Return a new client. A backend may keep it, to close it with the cluster."""
+        """Return a new client. It is closed with the cluster, if it is still in use then."""
+        self._clients.add(client)
         return client
 
     def start_service[C: Closable](

@@ -391,6 +391,8 @@ class BaseCluster(Connected):
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
+        if self._backend.lacks_its_data:
+            return self.create_topic(name, exist_ok=True)
         described = requests.topics.describe(self._backend.admin(), topic_name(text(name, "name")))
         return self._topic(described.name, described.id)
 

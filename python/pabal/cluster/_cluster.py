@@ -201,7 +201,10 @@ class Cluster(BaseCluster):
         return self._backend.clock
 
     def close(self) -> None:
-        """Stop all brokers, and remove the directory if it is temporary.
+        """Close the cluster's clients, stop all brokers, and remove a temporary directory.
+
+        Records that producers have sent are delivered first, unless no broker runs. If one is not,
+        that is logged, and the script exits with 1.
 
         Any thread may call it. A second call only waits until the first has finished. A call in a
         forked child does nothing, since the brokers belong to the parent.

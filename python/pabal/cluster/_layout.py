@@ -14,7 +14,7 @@ from pabal._base.arguments import whole
 from pabal.cluster._listeners import LOOPBACK_HOSTS, Endpoint, Listeners
 from pabal.cluster._security import PROTOCOLS, Security
 
-__all__ = ["Layout", "Ports", "protocol_of"]
+__all__ = ["Layout", "Ports", "protocol_of", "without_places"]
 
 Ports = int | Sequence[int] | None
 
@@ -31,6 +31,15 @@ _OF_ONE_BROKER = {
     **dict.fromkeys(_QUORUM, "use add_controller() and remove_controller()"),
 }
 _ENDPOINT = re.compile(r"([\w-]+)://(\[[0-9a-fA-F:.]+\]|[^:/\[\]]*):(\d{1,5})", re.ASCII)
+
+
+def without_places(config: Mapping[str, str]) -> dict[str, str]:
+    """Return ``config`` without the folders and ports that belong to a running cluster."""
+    places = {*_DIRECTORIES, "metadata.log.dir", "advertised.listeners", *_QUORUM}
+    kept = {name: value for name, value in config.items() if name not in places}
+    if "listeners" in kept:
+        kept["listeners"] = _ENDPOINT.sub(r"\1://127.0.0.1:0", kept["listeners"])
+    return kept
 
 
 class Layout:

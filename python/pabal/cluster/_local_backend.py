@@ -11,14 +11,16 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
-from pabal._base.local_clusters import open_clusters, start_watchers
+from pabal._base.local_clusters import dead_addresses, open_clusters, start_watchers
 from pabal._base.real_time import time_until
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._host import ending, watchdog
 from pabal._host.crashes import report_crashes
+from pabal._host.script_imports import call_after_import, is_importing_script
 from pabal._protocol.like_kafka import checked_like_kafka
 from pabal._protocol.properties import broker_properties
+from pabal.cluster import _closing
 from pabal.cluster._backend import PLAN_SECONDS, Backend
 from pabal.cluster._broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
 from pabal.cluster._broker_changes import Roster
@@ -32,7 +34,7 @@ from pabal.cluster._faults.table import FaultTable, nameless_file
 from pabal.cluster._faults.target import known_broker
 from pabal.cluster._fetch_counters import FetchCounters
 from pabal.cluster._keyring import Keyring
-from pabal.cluster._layout import Layout, Ports
+from pabal.cluster._layout import Layout, Ports, without_places
 from pabal.cluster._limits import Limits
 from pabal.cluster._logins import Logins
 from pabal.cluster._network import BrokerNetwork
@@ -52,6 +54,11 @@ if TYPE_CHECKING:
 __all__ = ["LocalBackend"]
 
 _START_SECONDS = 30.0
+_STAND_IN = (
+    "this worker process has imported the script again, so a cluster at its top level is not the "
+    "parent's, and was closed with its clients: start the cluster under `if __name__ == "
+    '"__main__":`, and pass its bootstrap_servers to the workers as an argument'
+)
 
 
 class LocalBackend(Backend):
@@ -97,6 +104,12 @@ class LocalBackend(Backend):
             raise ValueError(f"data_dir contains a NUL character: {data_dir!r}")
         if security is not None:
             Keyring.check_arguments(security, properties)
+        # A worker's import of the script gets a cluster that lasts only until the import ends. An
+        # error would make a pool start new workers for ever, even if they need no cluster.
+        self.is_stand_in = is_importing_script()
+        if self.is_stand_in:
+            self.lacks_its_data = data_dir is not None or "log.dirs" in properties
+            port, data_dir, properties = None, None, without_places(properties)
         self.layout = Layout(brokers, port, properties, security)
         properties = self.layout.properties
         if self.layout.directory is None:
@@ -170,8 +183,16 @@ class LocalBackend(Backend):
         self._warn_of_few_descriptors()
         open_clusters.add(self)
         ending.register(self, ending.Stage.CLUSTERS, _close_at_exit)
+        if self.is_stand_in:
+            call_after_import(self._end_stand_in)
         for watch in start_watchers:
             watch(self)
+
+    def _end_stand_in(self) -> None:
+        addresses = (*self.logins.listeners.values(), *(one.address for one in self.brokers))
+        dead_addresses.update(dict.fromkeys(addresses, _STAND_IN))
+        self._clients.update(_closing.open_producers(self.brokers))
+        self.close()
 
     def _warn_of_few_descriptors(self) -> None:
         if self._isolation == "thread":
@@ -228,6 +249,7 @@ class LocalBackend(Backend):
 
     @property
     def bootstrap_servers(self) -> str:
+        self._check_stand_in()
         return ",".join(broker.address for broker in self.brokers)
 
     @property
@@ -301,6 +323,7 @@ class LocalBackend(Backend):
     def client_settings(
         self, user: str | None = None, library: Library = "pabal", listener: str | None = None
     ) -> dict[str, Any]:
+        self._check_stand_in()
         return self.logins.client_settings(user, library, listener)
 
     @property
@@ -310,6 +333,7 @@ class LocalBackend(Backend):
     def client_arguments(
         self, config: Mapping[str, object], user: str | None = None, listener: str | None = None
     ) -> dict[str, Any]:
+        self._check_stand_in()
         return self.logins.arguments(user, config, listener)
 
     def await_new_topic(self, name: str, topic_id: str) -> None:
@@ -401,8 +425,13 @@ class LocalBackend(Backend):
                 'start the cluster with isolation="thread", where their clock can be moved'
             )
 
+    def _check_stand_in(self) -> None:
+        if self.is_stand_in and self.is_closed:
+            raise RuntimeError(_STAND_IN)
+
     def check_open(self) -> None:
         """Refuse to use a cluster that is closed, or that belongs to another process."""
+        self._check_stand_in()
         if self._pid != os.getpid():
             raise RuntimeError(
                 "this cluster belongs to the parent of a fork: connect a client to its "
@@ -414,7 +443,7 @@ class LocalBackend(Backend):
             raise RuntimeError("the cluster is closed")
 
     def close(self, *, is_interrupted: bool = False) -> None:
-        """Stop the services and brokers, and release everything."""
+        """Stop the services, clients and brokers, and release everything."""
         if is_interrupted and self._directory.is_temporary:
             self._abandon()  # A clean shutdown only delays Ctrl-C when the data are removed anyway.
         if self._pid != os.getpid():
@@ -424,11 +453,11 @@ class LocalBackend(Backend):
         with self._closing:  # A second thread returns when the first has finished.
             if self.is_closed:
                 return
-            self._shut_down()
+            self._shut_down(is_interrupted)
         self.end_faults()  # Those that other threads have set meanwhile.
         raise_crashes(self.brokers)
 
-    def _shut_down(self) -> None:
+    def _shut_down(self, is_interrupted: bool) -> None:
         self.is_closed = True
         open_clusters.discard(self)
         try:
@@ -436,6 +465,10 @@ class LocalBackend(Backend):
             self.clock._release_producers()
             self._close_admin()
             self.close_services()
+            limit = _closing.patience(
+                self.brokers, is_temporary=self.is_temporary, is_interrupted=is_interrupted
+            )
+            _closing.close_clients(list(self._clients), self.brokers, limit)
             for broker in self.brokers:
                 broker.stop()
         finally:
@@ -458,6 +491,7 @@ class LocalBackend(Backend):
         self.is_closed = True
         self.clock._release_producers()
         self.close_services()
+        _closing.close_clients(list(self._clients), self.brokers, 0.0)
         self._close_admin()
         self._kill_brokers()
         self.end_faults()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import weakref
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import cached_property
@@ -21,7 +20,7 @@ from pabal._client.read_only import check_may_change
 from pabal._client.requests.remote_cluster import RemoteCluster
 from pabal._protocol.descriptions import BrokerNode
 from pabal.admin._admin import Admin, client_of
-from pabal.cluster._backend import Backend, Closable
+from pabal.cluster._backend import Backend
 from pabal.cluster._client_settings import Library, Settings, login_of, settings_for
 from pabal.cluster._remote_broker import RemoteBroker
 from pabal.cluster._waiting import wait_for_brokers
@@ -57,7 +56,6 @@ class RemoteBackend(Backend):
         # A producer does not have this setting.
         common = {name: one for name, one in given.items() if "default_api_timeout" not in name}
         self._arguments = {"bootstrap_servers": servers, **common}
-        self._clients: weakref.WeakSet[Closable] = weakref.WeakSet()
         self._seen_brokers: dict[BrokerNode, RemoteBroker] = {}
         self._pid = os.getpid()
 
@@ -173,10 +171,6 @@ class RemoteBackend(Backend):
                 return is_applied(admin)
 
         wait_for_brokers(self.running_brokers(), is_applied_by, what, deadline, is_brief=is_brief)
-
-    def adopt[C: Closable](self, client: C) -> C:
-        self._clients.add(client)
-        return client
 
     def exit_stack(self, *, ends_block: bool) -> ExitStack:
         """Return a stack that closes the services, and closes the clients or ends their blocks."""

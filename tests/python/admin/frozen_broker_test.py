@@ -70,9 +70,9 @@ def test_a_call_that_runs_out_of_time_names_the_frozen_broker(cluster):
     group = group_on(cluster, 0)
     with cluster.admin() as admin:
         described = admin.describe_group(group)
-        with cluster.delay_clients(3600, broker=1):
-            with pytest.raises(errors.KafkaError, match=cluster.broker(1).address):
-                requests.lag.of_group(client_of(admin).within(3), described)
+        cluster.delay_clients(3600, broker=1)
+        with pytest.raises(errors.KafkaError, match=cluster.broker(1).address):
+            requests.lag.of_group(client_of(admin).within(3), described)
 
 
 def test_a_broker_that_is_only_slow_gets_all_the_time(cluster, monkeypatch):

@@ -21,7 +21,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic
+from pabal._base.real_time import is_true_by, monotonic
 from pabal._client.client_config import PRODUCER, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.following import ProducerFollower
@@ -884,6 +884,22 @@ def visit_producers(watch: _Watch) -> None:
 def remove_watch(watch: _Watch) -> None:
     """Undo `add_watch`."""
     _watches.remove(watch)
+
+
+def producers_of(is_cluster: Callable[[str], bool]) -> list[Producer]:
+    """Return the open producers whose bootstrap servers are those of one cluster."""
+    return [producer for producer in list(_open_producers) if is_cluster(producer._bootstrap)]
+
+
+def await_deliveries(is_cluster: Callable[[str], bool], deadline: float) -> None:
+    """Flush all producers of a cluster, also collected ones, but leave them their errors."""
+    cores = [one._core for one in producers_of(is_cluster) if one._transactional_id is None]
+    cores += list(_unclosed)
+    marks = {}
+    for core in cores:
+        with suppress(RuntimeError):  # It was closed meanwhile, or belongs to the parent of a fork.
+            marks[core] = core.begin_flush()
+    is_true_by(deadline, lambda: all(core.has_flushed(mark) for core, mark in marks.items()))
 
 
 # The cores of producers that were garbage collected, until their records are delivered.

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._host import greenlets
+from pabal._host.script_imports import importing_script
 from pabal._host.signals import handled_by
 from pabal._host.watchdog import watch_process
 from pabal.streams._functions.calls import Failure, Outcome, Runner, joined
@@ -243,8 +244,9 @@ def serve(descriptor: int) -> None:
     ):
         preparation, pickled = parent.connection.recv()
         try:
-            spawn.prepare(preparation)
-            runner = pickle.loads(pickled)
+            with importing_script():
+                spawn.prepare(preparation)
+                runner = pickle.loads(pickled)
         except Exception as error:  # noqa: BLE001 - the parent raises it
             parent.send(traceback.format_exception_only(error)[-1].strip())
             return
