@@ -315,9 +315,9 @@ def pytest_configure(config: pytest.Config) -> None:
     from pabal._host.crashes import keep_standard_error
     from pabal._testing.fault_search import FaultSearch
     from pabal._testing.forgotten_awaits import ForgottenAwaits
+    from pabal._testing.last_checks import LastChecks
     from pabal._testing.options import MARKERS
     from pabal._testing.sharing import SharedClusters
-    from pabal._testing.unfinished_sends import UnfinishedSends
 
     keep_standard_error()  # Pytest does not capture during this hook.
     if _LikeKafkaFlag.give_back_paths(config.option):
@@ -329,7 +329,7 @@ def pytest_configure(config: pytest.Config) -> None:
     early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
     config.pluginmanager.register(ForgottenAwaits(), "pabal-forgotten-awaits")
-    config.pluginmanager.register(UnfinishedSends(), "pabal-unfinished-sends")
+    config.pluginmanager.register(LastChecks(), "pabal-last-checks")
     search = FaultSearch(_shared(config))
     config.pluginmanager.register(search, _SEARCH)
 

@@ -11,6 +11,7 @@ from pabal._base.arguments import Connected, id_of, named, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
+from pabal._host import deferred_checks
 from pabal.cluster._faults.background import Background
 
 if TYPE_CHECKING:
@@ -23,7 +24,7 @@ _UNCOUNTED = ("cut_clients", "delay_clients", "cut_brokers", "delay_brokers", "d
 
 
 class NeverFiredError(AssertionError):
-    """No request has met a fault by the end of its block, so the block has not tested it."""
+    """No request has met a fault by the end of its block or test, which so has not tested it."""
 
     __module__ = "pabal.cluster"
 
@@ -56,6 +57,8 @@ class Fault(Connected):
     """A fault that is in effect until its ``with`` block ends, or until `end` or `Cluster.heal`.
 
     A block that ends without an exception raises `NeverFiredError` if no request has met the fault.
+    Under pytest, so does the end of a test for a fault with ``times=``, also without a block,
+    unless the test has seen that `fired` is 0.
 
     Examples
     --------
@@ -109,6 +112,12 @@ class Fault(Connected):
     @property
     def fired(self) -> int | None:
         """How many requests it has hit, on all brokers. None for a cut, or a slow line or disk."""
+        if (hits := self._hits) == 0:
+            self._excuse()
+        return hits
+
+    @property
+    def _hits(self) -> int | None:
         if self._row.effect in _UNCOUNTED:
             return None
         hits = max(0, self._selected() - self._row.skip)
@@ -137,6 +146,7 @@ class Fault(Connected):
         0
         """
         wanted, limit = whole(times, "times", 1), seconds(timeout, "timeout")
+        self._excuse()  # This call reports it.
         if self.fired is None:
             raise TypeError(f"{self._row.text} counts no requests, so wait() cannot end")
         is_true_by(monotonic() + limit, lambda: (self.fired or 0) >= wanted or not self.is_active)
@@ -187,12 +197,28 @@ class Fault(Connected):
         return self
 
     def _wait_for_hit(self) -> None:
-        is_true_by(math.inf, lambda: self.fired != 0 or not self.is_active)
+        is_true_by(math.inf, lambda: self._hits != 0 or not self.is_active)
 
     def _deactivate(self) -> None:
         if self._final is None:
             self._remove(self)
             self._final = self._selected()
+            if self._hits:
+                self._excuse()
+
+    def _expect_hit(self) -> None:
+        """Let the running test fail at its end if no request has met the fault."""
+        deferred_checks.defer(self._check_fired)
+
+    def _excuse(self) -> None:
+        deferred_checks.cancel(self._check_fired)
+
+    def _check_fired(self) -> None:
+        __tracebackhide__ = True
+        if self._hits == 0:
+            skipped = self._selected()
+            why = f"; it selected only {counted(skipped, 'request')}" if skipped else ""
+            raise NeverFiredError(f"{self._row.text} never fired{why or self._explain()}")
 
     def __enter__(self) -> Self:
         return self
@@ -204,14 +230,13 @@ class Fault(Connected):
         traceback: TracebackType | None,
     ) -> None:
         __tracebackhide__ = True
+        self._excuse()
         self.end()
-        if kind is None and self.fired == 0:
-            skipped = self._selected()
-            why = f"; it selected only {counted(skipped, 'request')}" if skipped else ""
-            raise NeverFiredError(f"{self._row.text} never fired{why or self._explain()}")
+        if kind is None:
+            self._check_fired()
 
     def __str__(self) -> str:
-        text, fired = self._row.text, self.fired
+        text, fired = self._row.text, self._hits
         return text if fired is None else f"{text} fired {counted(fired, 'time')}"
 
     def __repr__(self) -> str:

@@ -159,7 +159,7 @@ def _acting(target: FaultTarget, fault: Fault, do: Callable[[], object]) -> Faul
     def act() -> None:
         fault._wait_for_hit()
         try:
-            if fault.fired:
+            if fault._hits:
                 _call(do)
         finally:
             target.fault_table.withdraw(fault)
@@ -216,7 +216,10 @@ def _on_requests(
         others = ", ".join(dict.fromkeys(requests.names)) or "no request"
         return f"; the brokers have answered {others}"
 
-    return table.add(effect, text, row, explain=explain)
+    fault = table.add(effect, text, row, explain=explain)
+    if times is not None:
+        fault._expect_hit()
+    return fault
 
 
 def _call(action: Callable[[], object]) -> None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from pabal.cluster._faults.fault import call_text
+from pabal.cluster._faults.fault import Fault, call_text
 
 __all__ = ["Step", "step"]
 
@@ -48,6 +48,8 @@ class Step:
             options["do"] = partial(options["do"].apply, cluster, applications, note)
         receiver = applications if self.method in _OF_APPLICATIONS else cluster
         result = getattr(receiver, self.method)(*self.arguments, **options)
+        if isinstance(result, Fault):
+            result._excuse()  # The search notes which of its faults have fired.
         return result if duration is None else result.end_after(duration)
 
     def text(self, cluster: str) -> str:
