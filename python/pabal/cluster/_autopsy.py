@@ -16,6 +16,7 @@ from pabal.cluster._faults.target import OWN_CLIENT_ID
 from pabal.errors import PabalError
 
 if TYPE_CHECKING:
+    from pabal._protocol.descriptions import GroupListing
     from pabal._protocol.records import Record
     from pabal.cluster._broker import Broker
     from pabal.cluster.timeline import Timeline
@@ -229,6 +230,7 @@ def _groups(
     """All groups; with ``topics``, those that have acted, or have members that read one of them."""
     parts = parts_of(cluster)
     listed = _requests.groups.list_all(parts.admin().within(_time_left(deadline)))
+    by_id = {group.id: group for group in listed}
     acting = {group for sent in requests if not _is_routine(sent) for group in sent.groups}
     shown = [group.id for group in listed if topics is None or group.id in acting]
     if topics:
@@ -236,9 +238,32 @@ def _groups(
         subscription = parts.clients.subscription
         shown += [name for name in others if subscription(name, (), topics.copy) & set(topics)]
     for name in shown[:_GROUPS_SHOWN]:
-        yield cluster.group(name).summary(timeout=_time_left(deadline))
+        summary = cluster.group(name).summary(timeout=_time_left(deadline))
+        yield summary + _initial_delay(cluster, by_id[name], requests, deadline)
     if hidden := len(listed) - min(len(shown), _GROUPS_SHOWN):
         yield f"and {counted(hidden, 'more group')}"
+
+
+def _initial_delay(
+    cluster: Cluster, group: GroupListing, requests: Requests, deadline: float
+) -> str:
+    """A line on the brokers' delay, for a group whose members have joined but got no partitions."""
+    sent = {one.name for one in requests if group.id in one.groups}
+    has_only_joined = "JoinGroup" in sent and "SyncGroup" not in sent
+    if group.type == "streams" and group.state == "Assigning":
+        setting = "group.streams.initial.rebalance.delay.ms"
+    elif has_only_joined or (group.state == "PreparingRebalance" and "SyncGroup" not in sent):
+        setting = "group.initial.rebalance.delay.ms"
+    else:
+        return ""
+    admin, broker = parts_of(cluster).admin().within(_time_left(deadline)), cluster.brokers[0].id
+    delay = _requests.configs.values(admin, "broker", [str(broker)], [setting]).one()[setting]
+    if not int(delay):
+        return ""
+    return (
+        f"\n  a new group waits {int(delay) / 1000:g} s before it assigns partitions: poll for "
+        f"longer, or set {setting}=0 in pabal_config"
+    )
 
 
 def _faults(cluster: Cluster) -> str:
