@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
+from pabal._base.authors import Authors
+
 #: The client id of handles such as `pabal.Topic`, with which a test prepares and inspects a
 #: cluster. Brokers neither log the requests of this client nor apply faults to them.
 OWN_CLIENT_ID = "pabal-cluster"
@@ -66,6 +68,7 @@ class LocalCluster(OpenCluster, Protocol):
     """What the lower layers need of a cluster that this process has started."""
 
     wait_checks: list[Callable[[], None]]  # Each raises if an application has died.
+    authors: Authors
 
     @property
     def cluster_id(self) -> str: ...

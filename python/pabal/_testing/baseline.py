@@ -13,10 +13,17 @@ from contextlib import contextmanager, suppress
 from functools import partial
 
 from pabal import errors
+from pabal._base.authors import Ends
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._client import requests as _requests
-from pabal._testing.contents import read_contents, remove_leftovers, restore_groups, restore_topics
+from pabal._testing.contents import (
+    read_contents,
+    read_ends,
+    remove_leftovers,
+    restore_groups,
+    restore_topics,
+)
 from pabal._testing.journal import Journal, listed
 from pabal._testing.membership import restore_membership, voters_of
 from pabal._testing.metadata_log import Changes, MetadataLog
@@ -74,8 +81,11 @@ class Baseline:
         # repair.
         self._unread: dict[Hashable, State] = {}
         self._repeated: dict[Hashable, list[str]] = {}  # The topics of fixtures that ended early.
+        self._ends: dict[Hashable, Ends] = {}  # Before each fixture that is being set up.
         with self._noting_failure():
             self._new = self._read(None)
+            if self.cluster.topics():  # They come from a backup.
+                self.parts.authors.add_fixture(self, {}, read_ends(cluster))
         self.parts.call_before_advance(self._save_records)
         self.begin_test()
 
@@ -106,6 +116,7 @@ class Baseline:
                 for name in self._repeated.pop(fixture, ()):
                     with suppress(errors.UnknownTopicOrPartitionError):
                         self.cluster.delete_topic(name, force=True)
+                self._ends[fixture] = read_ends(self.cluster)
                 return self._read(None)
         return self._expected()
 
@@ -121,6 +132,9 @@ class Baseline:
             with self._noting_failure():
                 self._changes[fixture] = differences(known, self._read(known))
                 self._changes[fixture] |= {Key("created", name): True for name in self._created()}
+                authors = self.parts.authors
+                before = self._ends.pop(fixture, authors.test_starts)
+                authors.add_fixture(fixture, before, read_ends(self.cluster))
             if self._saves_records:
                 self._save_records()
 
@@ -130,6 +144,8 @@ class Baseline:
         self._log.changes.resources.update(key[:2] for key in changes if key.kind in _SETTINGS)
         self._unread.pop(fixture, None)
         self._programs.drop(fixture)
+        self._ends.pop(fixture, None)
+        self.parts.authors.drop_fixture(fixture)
 
     def expect_repeats(self) -> None:
         """Note that the fixtures end early. Their topics are deleted before their next set-up."""
@@ -148,6 +164,7 @@ class Baseline:
                 self._restore(applications, fresh=fresh)
                 if fresh or was_moved:
                     self._restore_contents(fresh=fresh)
+                self.parts.authors.begin_test(read_ends(self.cluster))
         self.parts.fault_table.start_anew()
         self.begin_test()
 
@@ -246,6 +263,7 @@ class Baseline:
         recreated = restore_topics(cluster, expected, self._changes.values(), fresh=fresh)
         if recreated:
             journal.add_routine(f"restored the records of {listed(recreated)}")
+            self._note_recreated(recreated)
         # A queue's defaults were kept while its group existed.
         ended = self._queues.difference(cluster.groups()) if self._queues else set()
         if recreated or ended:
@@ -253,6 +271,14 @@ class Baseline:
             self._queues -= ended
         if groups := restore_groups(cluster, expected, recreated, fresh=fresh):
             journal.add_routine(f"restored the committed offsets of {listed(groups)}")
+
+    def _note_recreated(self, names: Collection[str]) -> None:
+        """Give the records of topics that have a new id to the fixtures that had them before."""
+        for fixture, changes in self._changes.items():
+            for saved in of_kind(changes, "records").values():
+                if saved.name in names:
+                    ends = {(saved.id, index): end for index, (_, end) in enumerate(saved.offsets)}
+                    self.parts.authors.add_fixture(fixture, {}, ends)
 
     def _note_kept(self, changes: Changes, expected: State) -> None:
         """Note the changes that stay: a left topic keeps its settings, and partitions cannot go."""

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
+from pabal._base.authors import Authors
 from pabal._base.local_clusters import dead_addresses, open_clusters, start_watchers
 from pabal._base.real_time import time_until
 from pabal._client import requests
@@ -117,6 +118,7 @@ class LocalBackend(Backend):
             check_parent_of_logs(parent, "TMPDIR" if data_dir is None else "data_dir")
         super().__init__(owner)
         self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
+        self.authors = Authors()  # The plugin keeps them for a cluster that tests share.
         self._pid = os.getpid()
         self.resizing = threading.RLock()  # Held while `brokers` and `roster` change.
         self._closing = threading.RLock()

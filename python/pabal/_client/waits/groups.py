@@ -10,7 +10,6 @@ from pabal import errors
 from pabal._base.arguments import topic_name
 from pabal._base.guesses import did_you_mean
 from pabal._base.local_clusters import FetchWatch, LocalCluster
-from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.requests import Client
@@ -44,9 +43,10 @@ class Commits(NamedTuple):
     omission: str = ""
 
     def warn_of_omission(self) -> None:
-        """Call this when the wait passes."""
+        """Call this before a wait passes."""
+        __tracebackhide__ = True
         if self.omission:
-            warn(self.omission)
+            raise AssertionError(self.omission)
 
 
 class Named(Protocol):
@@ -149,7 +149,7 @@ def final_commits(
     if not read or not read.issuperset(topics):
         unread = ", ".join(name for name in topics if name not in read) or "any topic"
         raise NotYet(f"{state}, and has committed no record of {unread}")
-    if known and (skipped := inputs.skipped(client, group_id, commits, known)):
+    if cluster and (skipped := inputs.skipped(client, group_id, commits, cluster)):
         has_fetched = any(at not in skipped or skipped[at].offset < commits[at] for at in commits)
         if not has_fetched:
             raise NotYet(f"it has fetched no record; {_skip_text(group_id, skipped)}")

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from pabal._base.arguments import LOG_START
-from pabal._base.local_clusters import KnownClients
+from pabal._base.local_clusters import KnownClients, LocalCluster
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._protocol.partitions import TopicPartition
@@ -16,7 +16,10 @@ __all__ = ["Skip", "changelogs", "skipped"]
 
 
 class Skip(NamedTuple):
-    """Where a group began to fetch, and whether the test has waited for that before it wrote."""
+    """Where a group began to fetch, and whether it may have skipped the records before.
+
+    It may if this test has written none of them, or has then waited until the group listened.
+    """
 
     offset: int
     is_expected: bool
@@ -44,9 +47,10 @@ def changelogs(
 
 
 def skipped(
-    client: Client, group_id: str, commits: Mapping[TopicPartition, int], known: KnownClients
+    client: Client, group_id: str, commits: Mapping[TopicPartition, int], cluster: LocalCluster
 ) -> dict[TopicPartition, Skip]:
     """Return the partitions in which the group began to fetch behind records."""
+    known = cluster.clients
     described = requests.topics.describe_each(client, {topic for topic, _ in commits}).all()
     firsts = {
         TopicPartition(topic, index): first
@@ -54,8 +58,14 @@ def skipped(
         if (first := known.first_offset(group_id, described[topic].id, index))
     }
     starts = requests.offsets.at(client, firsts, LOG_START).all() if firsts else {}
+
+    def is_expected(at: TopicPartition, start: int) -> bool:
+        place = described[at.topic].id, at.partition
+        is_of_test = cluster.authors.has_test_written(place, range(start, firsts[at]))
+        return not is_of_test or known.was_awaited(group_id, *place)
+
     return {
-        at: Skip(firsts[at], known.was_awaited(group_id, described[at.topic].id, at.partition))
+        at: Skip(firsts[at], is_expected(at, start))
         for at, start in starts.items()
         if start < firsts[at]
     }

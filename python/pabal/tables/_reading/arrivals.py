@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import heapq
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Coroutine, Mapping
 from datetime import datetime
 from itertools import zip_longest
@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 from pabal import errors
 from pabal._base.arguments import INT32, LOG_END, LOG_START, timestamp, whole
+from pabal._base.authors import Authors
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic
@@ -39,6 +40,10 @@ _PAUSE = 0.001  # Between polls, for other greenlets.
 _LISTENING = 0.2  # Between the other requests of a look, which would delay a record.
 _UNREACHABLE = 10**9  # Offsets beyond the end of a log. Seconds since 1970 are more.
 _OTHERS_SHOWN = 10
+_LEFTOVERS = (
+    "An earlier test has written {}, and this test none. To count the records of earlier tests, "
+    'pass since="earliest".'
+)
 
 
 class Arrivals:
@@ -53,6 +58,8 @@ class Arrivals:
         partition, since = options.get("partition"), options.get("since")
         self._partition = None if partition is None else whole(partition, "partition", 0, INT32)
         self._since: Bound = bound("earliest" if since is None else since, "since")
+        self._accepts_leftovers = since is not None
+        self._authors = Authors()
         if self._since == "latest":
             raise ValueError(
                 'since="latest" would miss a record that arrives just before the wait: '
@@ -133,6 +140,10 @@ class Arrivals:
             self._note_open_transactions(client)
             if (found := self._catch_up(client)) > count:
                 raise AssertionError(f"{self._topic} should have {expected}, but {self}")
+            if found == count and self._leftovers(count):  # A further one would be too many.
+                raise AssertionError(f"{self._topic} should get {expected} in this test: {self}")
+            if commits:
+                commits.warn_of_omission()
             if busy is not None:
                 raise NotYet(busy, f"\nAs for {self._topic}, ", self)
             if found < count and not self._open:
@@ -140,8 +151,6 @@ class Arrivals:
             if before < count or self._open:  # Later records may stem from later input.
                 raise NotYet(self)
             self._check_filter()
-            if commits:
-                commits.warn_of_omission()
             if commits and commits == premature:
                 warn(
                     f"{self._topic} got records after the group's last commit, so more may follow: "
@@ -163,7 +172,22 @@ class Arrivals:
 
     def _has(self, count: int) -> bool:
         """Return whether there are so many matches, and no error of the filter has caused them."""
-        return self._count >= count and self._sieve.doubt() is None
+        return self._count >= count and self._sieve.doubt() is None and not self._leftovers(count)
+
+    def _leftovers(self, count: int) -> int:
+        """Return the matches of earlier tests, if only they can make up ``count``.
+
+        They do count once this test has added a match, as in ``wait_for(before + 1)``.
+        """
+        if self._accepts_leftovers or not self._authors.test_starts:
+            return 0
+        written = Counter[str]()
+        for row in (row for rows in self._chosen() for row in reversed(rows)):
+            author = self._authors.of((self._topic_id, row.partition), row.offset)
+            if author == "this test":
+                return 0
+            written[author] += 1
+        return written["earlier test"] if written["wider fixture"] < count else 0
 
     @property
     def _count(self) -> int:
@@ -176,6 +200,8 @@ class Arrivals:
     def _await_matches(self, client: Client, count: int, wait: Wait) -> None:
         """Wait briefly until there are so many, except in the first look."""
         is_first = not self._matches
+        if wait.cluster is not None:
+            self._authors = wait.cluster.authors
         self._follow_partitions(client)
         if is_first or self._has(count):
             return
@@ -287,6 +313,8 @@ class Arrivals:
     def __str__(self) -> str:
         rows = self._rows()
         lines = [f"it has {len(rows)}:\n{rows!r}" if rows else "it has none"]
+        if leftovers := self._leftovers(len(rows)):
+            lines.append(_LEFTOVERS.format(counted(leftovers, self._noun)))
         if self._others:
             try:
                 others = Rows(self._decoder.rows(self._others))

@@ -271,5 +271,7 @@ def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_to
             pabal_cluster.group("late").wait_until_committed(timeout=0)
         orders.write(["mate"])
         consumer.commit({("orders", 0): 2})
-        with pytest.warns(RuntimeWarning, match="has skipped input"):
+        with pytest.raises(AssertionError, match="has skipped input"):
             pabal_topic.assert_count(0, after="late")
+        with pytest.raises(AssertionError, match="has skipped input"):
+            pabal_cluster.group("late").wait_until_committed()
