@@ -26,8 +26,10 @@ from pabal._queues.setting_names import (
 )
 from pabal.admin._internal_topics.clients import Clients
 
-# These would change the work of a group that exists. The delay grows from a second to a minute.
-_FOR_NEW_GROUPS = {DELAY: "exponential", ISOLATION: "read_committed"}
+# Without these, a group skips jobs or runs aborted ones, also if a reset or another client made it.
+_FOR_ALL_GROUPS = {START: "earliest", ISOLATION: "read_committed"}
+# This would change the work of a group that exists. The delay grows from a second to a minute.
+_FOR_NEW_GROUPS = {DELAY: "exponential"}
 # What a group does without a default, and the argument that accepts it.
 _RISKS = {
     START: ("skip the jobs that wait for it", 'auto_offset_reset="latest"'),
@@ -55,7 +57,7 @@ def listing(values: Mapping[str, str]) -> str:
 
 def of_group(group: str, *, has_dead_letters: bool) -> dict[str, str]:
     """Return the settings that a queue without arguments gives a new group on pabal's brokers."""
-    values = {START: "earliest", **_FOR_NEW_GROUPS}
+    values = _FOR_ALL_GROUPS | _FOR_NEW_GROUPS
     if has_dead_letters:
         with suppress(ValueError):  # The group's name is not valid in the name of a topic.
             values |= {DEAD_LETTER_TOPIC: letter_topic_of(group), COPIES: "true"}
@@ -89,7 +91,7 @@ def give(
         return name not in chosen and (name not in entries or entries[name].source != "group")
 
     entries = describe(known)
-    wanted = {START: "earliest"}
+    wanted = dict(_FOR_ALL_GROUPS)
     if is_free(DEAD_LETTER_TOPIC):
         wanted |= {DEAD_LETTER_TOPIC: _prepared_topic(clients, group, topics), COPIES: "true"}
         entries = describe()  # Another worker may have set the group up meanwhile.
@@ -104,7 +106,7 @@ def give(
                 group,
             )
     values = {name: one for name, one in wanted.items() if name in entries and is_free(name)}
-    if DEFAULTS in entries and (DELAY in wanted or DEAD_LETTER_TOPIC in values):
+    if DEFAULTS in entries and (DELAY in wanted or values.keys() & {ISOLATION, DEAD_LETTER_TOPIC}):
         earlier = {name: entries[name].value or "" for name in names_in(entries)}
         # Another start position comes too late once the group has begun, so it is a conflict.
         values[DEFAULTS] = listing(earlier | {key: values[key] for key in values.keys() - {START}})

@@ -33,7 +33,10 @@ def test_a_job_that_keeps_failing_is_delayed_and_then_kept(cluster, own_office):
     assert own_office.reasons(1) == {"tea": "the server is down"}
 
 
-def test_a_new_group_gets_no_aborted_jobs(cluster, own_office):
+@pytest.mark.parametrize("is_reset", [False, True])
+def test_a_group_gets_no_aborted_jobs(cluster, own_office, is_reset):
+    if is_reset:
+        cluster.group(own_office.group).reset(own_office.topic, to="earliest", share=True)
     with cluster.producer(transactional_id=fresh()) as producer:
         producer.begin_transaction()
         producer.send(own_office.topic, "aborted").result()
@@ -47,7 +50,7 @@ def test_an_existing_group_gets_only_what_keeps_its_jobs(cluster, own_office):
     cluster.group(own_office.group).reset(own_office.topic, to="earliest", share=True)
     take(plain_queue(own_office))[0].reject("no address")
     assert own_office.reasons(1) == {"tea": "no address"}
-    assert own_office.settings().keys().isdisjoint({DELAY, ISOLATION})
+    assert DELAY not in own_office.settings()
 
 
 def test_a_group_that_was_set_up_without_them_stays_so(own_office):
