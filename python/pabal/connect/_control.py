@@ -400,7 +400,9 @@ class Connectors(Connected):
                     f"connector {status.name} is {status.target.lower()}: resume it first"
                 )
             for task in status.tasks:
-                if task.state == "FAILED" or (task.state == "RETRYING" and task.failures > retries):
+                # The next worker tries a task again that has failed in an earlier one.
+                has_failed = task.state == "FAILED" and task.worker_id
+                if has_failed or (task.state == "RETRYING" and task.failures > retries):
                     raise ConnectorFailed(f"connector {status.name} failed: {task.error}")
             return all(task.caught_up >= requests[status.name] for task in status.tasks)
 
@@ -459,13 +461,15 @@ class Connectors(Connected):
         reports = self._local_reports()
         if any(task.run not in reports for entry in entries.values() for task in entry.tasks):
             reports = {**self._storage.reports(), **reports}
+
+        def tasks_of(entry: Entry) -> list[TaskStatus]:
+            found = [reports.get(task.run, TaskStatus(at)) for at, task in enumerate(entry.tasks)]
+            if entry.target == "STOPPED":  # That ends a failure, also without a worker.
+                return [one if one.worker_id else TaskStatus(one.id) for one in found]
+            return found
+
         return {
-            name: ConnectorStatus(
-                name,
-                entry.type,
-                entry.target,
-                [reports.get(task.run, TaskStatus(at)) for at, task in enumerate(entry.tasks)],
-            )
+            name: ConnectorStatus(name, entry.type, entry.target, tasks_of(entry))
             for name, entry in entries.items()
         }
 

@@ -41,7 +41,8 @@ class TaskStatus:
         RUNNING, PAUSED, STOPPED, RETRYING after an error, FAILED after a `ConfigError`, or
         UNASSIGNED while no worker runs it.
     error, trace : str or None
-        The last error and its traceback. They stay after the task has recovered.
+        The last error and its traceback. They stay after the task has recovered. A task that was
+        failing keeps them when its worker ends, and one that had FAILED also keeps that state.
     records, bytes, rejected : int
         What was committed to topics or written to the target, and the number of dead letters.
     rate : float
@@ -86,6 +87,14 @@ class TaskStatus:
     answers: Mapping[str, str | None] = field(default_factory=dict, repr=False)
 
 
+def without_worker(status: TaskStatus) -> TaskStatus | None:
+    """Return what stays true of a task after its worker has ended: that it was failing."""
+    if status.state not in ("FAILED", "RETRYING"):
+        return None
+    state: State = "FAILED" if status.state == "FAILED" else "UNASSIGNED"
+    return TaskStatus(status.id, state, error=status.error, trace=status.trace)
+
+
 @dataclass(frozen=True)
 class ConnectorStatus:
     """The state of a connector: ``target`` is what it should do, ``state`` what its tasks do."""
@@ -105,9 +114,10 @@ class ConnectorStatus:
 
     @property
     def error(self) -> str | None:
-        """The error of a task that has failed or is retrying."""
+        """The error of a task that has failed or is retrying, or was when its worker ended."""
         tasks = sorted(self.tasks, key=lambda task: _BY_URGENCY.index(task.state))
-        return next((task.error for task in tasks if task.state in ("FAILED", "RETRYING")), None)
+        failing = (task for task in tasks if task.state in ("FAILED", "RETRYING", "UNASSIGNED"))
+        return next((task.error for task in failing if task.error), None)
 
     @property
     def problems(self) -> dict[str, str]:

@@ -15,7 +15,7 @@ from pabal.admin._internal_topics.table import Table, Values, Writes, latest_val
 from pabal.connect._api import Part
 from pabal.connect._entries import Entry, entries_in, records_of
 from pabal.connect._offsets import OwnedPart, compact_json, source_offset
-from pabal.connect._status import TaskStatus
+from pabal.connect._status import TaskStatus, without_worker
 
 # Workers without a group keep their state under this name.
 STANDALONE = "standalone"
@@ -120,9 +120,12 @@ class Storage:
             key, offset = stored[0] if stored else (compact_json([name, part]), None)
             yield OwnedPart(producer, self._offsets.topic, key, offset)
 
-    def report(self, producer: Producer, name: str, run: str, status: TaskStatus) -> None:
-        """Publish the state of a task."""
-        value = {**dataclasses.asdict(status), "generation": 0, "run": run, "time": since_1970()}
+    def report(
+        self, producer: Producer, name: str, run: str, status: TaskStatus, *, is_last: bool = False
+    ) -> None:
+        """Publish the state of a task. The last report has expired, like that of a dead worker."""
+        time = 0 if is_last else since_1970()
+        value = {**dataclasses.asdict(status), "generation": 0, "run": run, "time": time}
         producer.send(self._states.topic, json.dumps(value), key=f"status-task-{name}-{status.id}")
 
     def withdraw(self, producer: Producer, name: str, task: int) -> None:
@@ -130,13 +133,15 @@ class Storage:
         producer.send(self._states.topic, None, key=f"status-task-{name}-{task}")
 
     def reports(self) -> dict[str, TaskStatus]:
-        """Return the states of tasks by their runs, except for those of dead workers."""
+        """Return the states of tasks by their runs. Of dead workers, only the failures are left."""
         names = [field.name for field in dataclasses.fields(TaskStatus)]
         reports = {}
         for value in self._states.read(self.timeout).values():
             with contextlib.suppress(ValueError, KeyError, TypeError):  # Not written by pabal.
                 stored = json.loads(value)
+                status = TaskStatus(**{name: stored[name] for name in names if name in stored})
                 if since_1970() - stored["time"] < _REPORT_EXPIRY_SECONDS:
-                    fields = {name: stored[name] for name in names if name in stored}
-                    reports[stored["run"]] = TaskStatus(**fields)
+                    reports[stored["run"]] = status
+                elif failure := without_worker(status):
+                    reports[stored["run"]] = failure
         return reports

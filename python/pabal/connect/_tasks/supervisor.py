@@ -14,7 +14,7 @@ from pabal._client.producing.producer import Producer
 from pabal._protocol.records import TopicPartition
 from pabal.admin._internal_topics import creation
 from pabal.connect._entries import Entry
-from pabal.connect._status import TaskStatus
+from pabal.connect._status import TaskStatus, without_worker
 from pabal.connect._storage import REPORT_SECONDS
 from pabal.connect._tasks.sink_task import SinkTask
 from pabal.connect._tasks.source_task import PlanningTask, SourceTask
@@ -48,10 +48,10 @@ class Supervisor:
         self._slots: set[int] = set()  # The assigned partitions of the tasks topic.
         self._slot_count = 0  # The tasks topic has at least so many.
         self._tasks: dict[str, Task] = {}  # By run; also those that are ending.
-        self._published: set[tuple[str, int]] = set()
+        self._ended: list[Task] = []  # Since the last report.
         self._next_report = 0.0
         self._is_cut_off = False  # The last report failed.
-        self._lock = threading.Lock()  # Guards _tasks.
+        self._lock = threading.Lock()  # Guards _tasks and _ended.
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._run, name="pabal-worker", daemon=True)
         self._thread.start()
@@ -148,7 +148,7 @@ class Supervisor:
                     task.update(wanted[run][2])
                     task.notice_stall()
                 elif self._end(task):
-                    del self._tasks[run]
+                    self._ended.append(self._tasks.pop(run))
                     self._host.changed.set()
                 else:
                     ending.append(task)
@@ -183,13 +183,19 @@ class Supervisor:
 
     def _publish(self, producer: Producer) -> None:
         with self._lock:
-            tasks = list(self._tasks.values())
+            tasks, ended, self._ended = list(self._tasks.values()), self._ended, []
+            entries = self._storage.followed_entries() if ended else {}
         running = {(task.name, task.status.id) for task in tasks}
-        for name, index in self._published - running:
-            self._storage.withdraw(producer, name, index)
+        for task in ended:
+            name, run, status = task.name, task.planned.run, task.status
+            if (name, status.id) in running:
+                continue
+            if name in entries and task.planned in entries[name].tasks and without_worker(status):
+                self._storage.report(producer, name, run, status, is_last=True)
+            else:
+                self._storage.withdraw(producer, name, status.id)
         for task in tasks:
             self._storage.report(producer, task.name, task.planned.run, task.status)
-        self._published = running
         self._next_report = monotonic() + REPORT_SECONDS
         # A task's next owner must publish after this worker.
         try:
