@@ -59,6 +59,7 @@ LISTED = {
     "rows/": {"topic_id", "type", "key"},
     "spelling/": {"form", "names", "kinds", "is_spaced", "around", "size_bytes"},
     "partitioner/": {"name"},
+    "failure": {"error"},
     "format": {"number"},
     "version": {"results", "sources"},
     "joins": {"by_key"},

@@ -4,9 +4,10 @@ A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
 inferred for a source. ``format`` serves `earlier_formats`, ``spelling/TOPIC`` and
-``partitioner/TOPIC`` serve `output_keys`, and ``caller/DIGEST`` serves `callers`. All this is in
-the first partition; the second one is the program's `commit_log`. Its `LISTED` has these keys,
-since links need them too.
+``partitioner/TOPIC`` serve `output_keys`, and ``caller/DIGEST`` serves `callers`. ``failure`` has
+the error with which an instance has ended, until one starts. All this is in the first partition;
+the second one is the program's `commit_log`. Its `LISTED` has these keys, since links need them
+too.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from pabal.streams._live.clients import Clients
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
 PARTITIONS = 2
+_LONGEST_ERROR = 4_000  # Characters.
 FORMAT = 9  # Of the programs that this release starts anew; see docs/internals/formats.md.
 
 Entries = Mapping[str, dict[str, Any] | None]
@@ -186,6 +188,11 @@ class ProgramTopic:
     def set_instance(self, name: str, url: str | None, timeout: float) -> None:
         """List an instance, or with None remove it."""
         self._write({f"instance/{name}": None if url is None else {"url": url}}, timeout)
+
+    def set_failure(self, error: str | None, timeout: float) -> None:
+        """List the error with which an instance has ended, or with None remove it."""
+        entry = None if error is None else {"error": error[:_LONGEST_ERROR]}
+        self._write({"failure": entry}, timeout)
 
     def set_caller(self, digest: str, url: str | None) -> None:
         """List the digest of a token for the instance at ``url``, or with None remove it."""

@@ -178,6 +178,9 @@ class Running(Connected):
         name = f"{socket.gethostname()}:{self.state_dir}"
         preparation.program_topic.set_instance(name, self._address, clients.timeout)
         stack.callback(_unlist, preparation, name)
+        self._program_topic = preparation.program_topic
+        self._program_topic.set_failure(None, clients.timeout)
+        stack.callback(self._list_failure)
         threading.Thread(target=self._watch, name="pabal-streams", daemon=True).start()
 
     def _listen(
@@ -410,6 +413,15 @@ class Running(Connected):
             watch.look_for_silence(report, monotonic())
         if self.state == "failed":
             _log.error("%s has failed: %s", self.id, self._report()["error"])
+            with self._stopping:
+                if not self._is_stopped:
+                    self._list_failure()
+
+    def _list_failure(self) -> None:
+        """Leave the error, if there is one, where health checks find it after this process."""
+        if self._core.wait_until_ended(0) == "failed":
+            with contextlib.suppress(errors.PabalError, TimeoutError):
+                self._program_topic.set_failure(self._report()["error"], _BRIEF_SECONDS)
 
     def _stop(self, limit: float) -> bool:
         """Return whether the instance has stopped cleanly, or had been stopped before."""
