@@ -231,8 +231,12 @@ class Cluster(BaseCluster):
         return self._backend.logins.listeners
 
     def console(self, *, user: str | None = None, **options: Any) -> Console:
-        """A `pabal.Console` with these options and buttons for faults. It ends with the cluster."""
-        return super().console(user=user, **{"cluster": self, **options})
+        """A `pabal.Console` with these options. It ends with the cluster.
+
+        It has buttons for faults, unless ACLs limit its user.
+        """
+        own = self if self._backend.logins.may_do_everything(user, options) else None
+        return super().console(user=user, **{"cluster": own, **options})
 
     # Brokers and controllers
 

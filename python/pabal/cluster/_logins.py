@@ -55,10 +55,9 @@ class Logins:
         self, user: str | None, config: Mapping[str, object], listener: str | None = None
     ) -> dict[str, Any]:
         """All arguments of one of pabal's clients."""
-        from pabal._client.client_config import SECURITY
         from pabal._client.client_security import with_defaults
 
-        has_own_login = bool(config.keys() & (SECURITY.keys() - {"read_only"}))
+        has_own_login = _has_login(config)
         if user is not None or self._keyring is None or (listener and not has_own_login):
             return with_defaults(config, self.client_settings(user, listener=listener))
         if has_own_login:
@@ -66,6 +65,13 @@ class Logins:
         else:
             login = self._keyring.own_login(self.internal_servers())
         return with_defaults(config, settings_for("pabal", login))
+
+    def may_do_everything(self, user: str | None, config: Mapping[str, object]) -> bool:
+        """Whether a client with these `arguments` is known to be bound by no ACL."""
+        if self._keyring is None or not self._keyring.security._acls:
+            return True
+        unbound = (None, OWN_USER, *self._keyring.security._super_users)
+        return user in unbound and not _has_login(config)
 
     def internal_servers(self) -> str:
         # Brokers that can answer come first.
@@ -79,3 +85,9 @@ class Logins:
                 "start it with security=pabal.Security(...)"
             )
         return self._keyring
+
+
+def _has_login(config: Mapping[str, object]) -> bool:
+    from pabal._client.client_config import SECURITY
+
+    return bool(config.keys() & (SECURITY.keys() - {"read_only"}))
