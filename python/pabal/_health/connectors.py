@@ -12,7 +12,14 @@ from pabal.errors import PabalError
 if TYPE_CHECKING:
     from pabal.connect import Connectors, ConnectorStatus
 
-__all__ = ["STANDALONE", "check_connectors", "find_groups", "of_connectors", "open_connectors"]
+__all__ = [
+    "STANDALONE",
+    "check_connectors",
+    "find_groups",
+    "has_worker",
+    "of_connectors",
+    "open_connectors",
+]
 
 STANDALONE = "standalone"  # As in the names of topics.
 
@@ -60,15 +67,22 @@ def of_connectors(group: str, statuses: Iterable[ConnectorStatus]) -> list[Findi
     return summed(found, "connectors need attention")
 
 
+def has_worker(status: ConnectorStatus) -> bool:
+    """Return whether a worker has one of a connector's tasks."""
+    return any(task.worker_id for task in status.tasks)
+
+
 def _of_connector(group: str, status: ConnectorStatus) -> Finding | None:
     severity: Severity = "warning"
     reason = f": {status.error.splitlines()[0].rstrip('.')}" if status.error else ""
     if status.state == "FAILED":
-        severity, text, advice = "problem", f"has failed{reason}", "Remove the cause; restart it."
+        way = "restart it" if has_worker(status) else "start its worker again"
+        severity, text, advice = "problem", f"has failed{reason}", f"Remove the cause; {way}."
     elif status.state == "RETRYING":
         text, advice = f"is retrying{reason}", "Check the system that it copies from or to."
     elif status.state == "UNASSIGNED":
-        text, advice = "waits for a worker", "If this lasts, start one, or delete the connector."
+        text = "waits for a worker" + (reason and f", after this error{reason}")
+        advice = "If this lasts, start one, or delete the connector."
     elif status.problems:
         text, advice = f"does not copy {named(status.problems)}", "Its status has the reasons."
     else:

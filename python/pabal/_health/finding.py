@@ -22,7 +22,9 @@ __all__ = [
 ]
 
 Severity = Literal["problem", "warning", "unchecked", "note"]
-Kind = Literal["broker", "topic", "group", "transaction", "link", "connector", "quorum", "cluster"]
+Kind = Literal[
+    "broker", "topic", "group", "transaction", "link", "connector", "program", "quorum", "cluster"
+]
 
 SEVERITIES: tuple[Severity, ...] = ("problem", "warning", "unchecked", "note")
 SCOPE = "Only the topics and groups that this user may see were checked."

@@ -11,12 +11,14 @@ from pabal._base import real_time
 from pabal._base.display import size_text
 from pabal._base.plurals import counted
 from pabal._health.connectors import check_connectors
+from pabal._health.dead_letters import DeadLetters, of_dead_letters, read_dead_letters
 from pabal._health.disks import Disks, read_disks
 from pabal._health.finding import SEVERITIES, Finding, named, partitions_text, summed, unchecked
 from pabal._health.groups import read_groups
 from pabal._health.lag import Groups
 from pabal._health.layout import Layout, read_layout
 from pabal._health.leftovers import of_leftovers
+from pabal._health.programs import Programs, of_programs, read_programs
 from pabal._health.reader_findings import of_groups, of_transactions
 from pabal._health.replica_findings import of_leaderless, of_replicas
 from pabal._health.settings import Settings, read_settings
@@ -52,6 +54,8 @@ def check_cluster(admin: Admin, timeout: float) -> list[Finding]:
         disks=read_disks(admin, layout, timeout),
         settings=read_settings(admin, layout, timeout),
         transactions=read_transactions(admin, layout, timeout),
+        programs=read_programs(connection_of(admin), layout, timeout),
+        letters=read_dead_letters(admin, layout, groups, timeout),
         others=check_connectors(connection_of(admin), layout.topics, timeout),
     )
 
@@ -63,6 +67,8 @@ def findings_of(
     disks: Disks | None = None,
     settings: Settings | None = None,
     transactions: Transactions | None = None,
+    programs: Programs | None = None,
+    letters: DeadLetters | None = None,
     others: Iterable[Finding] = (),
 ) -> list[Finding]:
     """Return the findings in the values that are given and the ``others``, the most severe first.
@@ -86,6 +92,10 @@ def findings_of(
         found += of_groups(groups, settings, disks)
     if transactions:
         found += of_transactions(transactions)
+    if programs:
+        found += of_programs(programs, groups)
+    if letters:
+        found += of_dead_letters(letters)
     return sorted([*found, *others], key=lambda one: SEVERITIES.index(one.severity))
 
 

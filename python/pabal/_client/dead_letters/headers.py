@@ -69,6 +69,17 @@ def letters_in(record: Record) -> list[Letter]:
     ]
 
 
+def last_letter_in(record: Record) -> Letter | None:
+    """Return the letter about a record's last failure; None if it is no dead letter."""
+    letters = {f"{letter.prefix}topic": letter for letter in letters_in(record)}
+    return next((letters[name] for name, _ in reversed(record.headers) if name in letters), None)
+
+
+def receipt_of(record: Record, letter: Letter) -> bytes:
+    """Return the key of the receipt which says that a letter with an origin was sent back."""
+    return "/".join(map(str, (*(letter.origin or ()), record.timestamp, letter.group))).encode()
+
+
 def _letter_in(record: Record, prefix: str) -> Letter | None:
     facts, headers = _split(record.headers, prefix)
     if "topic" not in facts:

@@ -19,7 +19,14 @@ from pabal._base.real_time import is_true_by, monotonic
 from pabal._client import requests
 from pabal._client.consuming.consumer import Consumer, read_batches
 from pabal._client.dead_letters import topics
-from pabal._client.dead_letters.headers import PROGRAMS, Header, Letter, Origin, letters_in
+from pabal._client.dead_letters.headers import (
+    PROGRAMS,
+    Header,
+    Letter,
+    Origin,
+    letters_in,
+    receipt_of,
+)
 from pabal._client.producing.producer import Producer
 from pabal._client.requests import Client
 from pabal._core import DeliveryFuture
@@ -209,8 +216,7 @@ class _Redrive:
         elif letter and not letter.origin:
             self._skipped["for which no record of a topic has failed"] += 1
         elif letter and letter.origin:
-            receipt = "/".join(map(str, (*letter.origin, record.timestamp, letter.group)))
-            return _Waiting(record, letter, letter.origin, receipt.encode())
+            return _Waiting(record, letter, letter.origin, receipt_of(record, letter))
         return None
 
     def _has_target(self, one: _Waiting) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
@@ -18,6 +19,7 @@ MAX_RECORD_BYTES = 16 << 20
 # The setting of a share group that names its topic.
 GROUP_SETTING = "errors.deadletterqueue.topic.name"
 
+_RECEIPTS = ".redriven"
 _FOR_BROKERS = "errors.deadletterqueue.group.enable"
 _FOREVER = {"retention.ms": "-1", "retention.bytes": "-1"}
 
@@ -35,9 +37,31 @@ def of_application(group: str) -> str:
     return topic_name(f"{group}-dead-letters")
 
 
+def has_default_name(name: str) -> bool:
+    """Return whether `of_group` or `of_application` gives this name to some group."""
+    is_of_group = name.startswith("dlq.") and not name.endswith(_RECEIPTS)
+    return is_of_group or name.endswith("-dead-letters")
+
+
+def redrive_command(group: str, name: str) -> str:
+    """Return the command that sends a group's letters in a topic back."""
+    is_default = name in (f"dlq.{group}", f"{group}-dead-letters")
+    option = [] if is_default else ["--dead-letters", name]
+    return shlex.join(["pabal", "group", "redrive", group or "GROUP", *option])
+
+
 def of_receipts(name: str) -> str:
     """Return the topic that says which letters of this one were sent back."""
-    return f"{name}.redriven"
+    return name + _RECEIPTS
+
+
+def with_letters(name: str) -> set[str]:
+    """Return a topic's name, and for one of receipts also that of their dead letters.
+
+    Links and backups choose a topic by either. Without the receipts, a redrive in the other cluster
+    would send every letter again.
+    """
+    return {name, name.removesuffix(_RECEIPTS)}
 
 
 def exists(client: Client, name: str) -> bool:
