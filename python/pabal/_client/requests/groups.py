@@ -19,6 +19,7 @@ from pabal.errors import KafkaError
 __all__ = [
     "OFFSETS_TOPIC",
     "MemberTarget",
+    "authorized_operations",
     "delete",
     "describe",
     "describe_each",
@@ -130,6 +131,14 @@ def streams_details(client: Client, group: str, *, with_topology: bool = False) 
     return details
 
 
+def authorized_operations(client: Client, group: str) -> int:
+    """Return a bit for each operation that the client's user may do on a group (KIP-430)."""
+    client = client.within()
+    kind, coordinator, _ = _find(client, group)
+    found = _ask(client, kind, [group], {group: coordinator}, includeAuthorizedOperations=True)
+    return int(found.one().get("authorizedOperations", -1))
+
+
 def delete(client: Client, group: str) -> None:
     """Delete a group without members, and its offsets."""
     send(client, _DELETE, {"groupsNames": [group]}, group)
@@ -164,7 +173,11 @@ def _find(client: Client, group: str) -> tuple[str, int, Message]:
 
 
 def _ask(
-    client: Client, kind: str, groups: list[str], coordinators: Mapping[str, int] | None
+    client: Client,
+    kind: str,
+    groups: list[str],
+    coordinators: Mapping[str, int] | None,
+    **options: object,
 ) -> Results[str, Message]:
     def parts(response: Message, _: object) -> Iterator[tuple[str, Message | KafkaError]]:
         for part in response["groups"]:
@@ -179,7 +192,7 @@ def _ask(
 
     api = _DESCRIBE.get(kind, _DESCRIBE["classic"])
     field = "groups" if api is _DESCRIBE["classic"] else "groupIds"
-    return ask(client, api, groups, lambda own: {field: own}, parts, known=coordinators)
+    return ask(client, api, groups, lambda own: {field: own, **options}, parts, known=coordinators)
 
 
 def _description(kind: str, coordinator: int, group: Message) -> GroupDescription:
