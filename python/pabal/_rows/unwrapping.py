@@ -119,9 +119,7 @@ class Unwrapper:
 
     def record(self, record: Record) -> Record:
         """Return a single record unwrapped, or raise a `ValueError`."""
-        key, value, headers = self.message(record)
-        place = {name: getattr(record, name) for name in ("partition", "offset", "timestamp")}
-        return Record(record.topic, value, key=key, headers=headers, **place)
+        return with_message(record, self.message(record))
 
     def message(self, record: Record) -> Message:
         """Return the key, value and headers of a change record, or raise a `ValueError`."""
@@ -268,6 +266,13 @@ def debezium_operation(document: Any) -> str | None:
 
 def _is_own(headers: Headers) -> bool:
     return dict(headers).get(changes.OPERATION) in changes.OPERATIONS
+
+
+def with_message(record: Record, message: Message) -> Record:
+    """Return a record with another key, value and headers."""
+    key, value, headers = message
+    place = {name: getattr(record, name) for name in ("partition", "offset", "timestamp")}
+    return Record(record.topic, value, key=key, headers=headers, **place)
 
 
 def replaced(records: _core.RecordList, messages: Mapping[int, Message]) -> _core.RecordList:

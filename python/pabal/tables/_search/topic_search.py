@@ -8,7 +8,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Literal, Unpack
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Unpack
 
 from pabal._base.arguments import (
     INT32,
@@ -30,7 +30,7 @@ from pabal._base.sizes import bytes_in
 from pabal._client.settings import AdminSettings
 from pabal._protocol.positions import Bound, Position, bounds, moment, times_between
 from pabal._protocol.records import Record
-from pabal.tables._search.filtering import RecordTest, Sieve
+from pabal.tables._search.filtering import RecordTest, Rewrite, Sieve
 from pabal.tables._search.following import follow
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader
@@ -39,14 +39,22 @@ from pabal.tables._search.report import Ending, Found, Report
 if TYPE_CHECKING:
     from pabal.registry._client import RegistryClient
     from pabal.tables._expressions.expr import Expr
+    from pabal.tables._search.terms import Term
 
-__all__ = ["Search", "newest", "search"]
+__all__ = ["Rewritten", "Search", "newest", "search"]
 
 Order = Literal["newest", "oldest", "live"]
 Start = int | datetime | timedelta | Mapping[int, int] | None
 IsolationLevel = Literal["read_uncommitted", "read_committed"]
 
 _REPORT_INTERVAL = 0.1  # Seconds.
+
+
+class Rewritten(NamedTuple):
+    """A filter for what a step makes of the records, such as the console's view of them."""
+
+    condition: Term | None
+    step: Rewrite
 
 
 class Search:
@@ -117,7 +125,7 @@ class Search:
         self,
         bootstrap_servers: Address,
         topic: TopicName,
-        where: str | Expr | RecordTest | None = None,
+        where: str | Expr | RecordTest | Rewritten | None = None,
         *,
         limit: int | None = 20,
         order: Order = "newest",
@@ -161,7 +169,8 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if size is None else whole(size, "max_bytes", 1),
         )
-        condition = None if isinstance(where, RecordTest) else where
+        asked = where.condition if isinstance(where, Rewritten) else where
+        condition = None if isinstance(asked, RecordTest) else asked
         if key is None:
             self._sieve = Sieve(condition, registry, self._topic)
         else:
@@ -173,6 +182,8 @@ class Search:
 
             unwrapper = Unwrapper(registry, note=self._sieve.note_failure)
             self._sieve.rewrite(unwrapper, returns_stored=True)
+        if isinstance(where, Rewritten):
+            self._sieve.rewrite(where.step, returns_stored=True)
         self._sieve.test = where if isinstance(where, RecordTest) else None
         self._sieve.restrict(times_between(self._since, self._until))
         patience = seconds(timeout, "timeout")
