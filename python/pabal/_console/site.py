@@ -92,7 +92,8 @@ class Site:
             return {"ok": False, "html": html_of(tag("div", tag("p", text), class_="bad"))}
         python = outcome.python and tag("pre", outcome.python, class_="python")
         shown = tag("p", outcome.message), python
-        message = {"ok": True, "html": html_of(tag("div", shown, class_="good")), "go": outcome.go}
+        tone = "warn" if outcome.is_partial else "good"
+        message = {"ok": True, "html": html_of(tag("div", shown, class_=tone)), "go": outcome.go}
         if outcome.file:
             file_name, content = outcome.file
             return {**message, "file": file_name, "base64": base64.b64encode(content).decode()}

@@ -187,6 +187,8 @@ def test_the_preview_spells_out_the_time(admin, viewer):
     admin.alter_group_offsets("kitchen", {("orders", 0): 4})
     local = datetime(2026, 11, 21, 1, tzinfo=UTC).astimezone()
     place = address("groups", "kitchen", "reset", to="2026-11-21T10:00+09")
-    tree = viewer.page(place, f"Moves to {local:%Y-%m-%d %H:%M:%S %Z}")
+    tree = viewer.page(place, f"Moves to {local:%Y-%m-%d %H:%M:%S%:z}")
+    shown = tree.find(".//dd").text
+    viewer.page(address("groups", "kitchen", "reset", to=shown), f"Moves to {shown}")
     exec(tree.find(".//pre").text)
     assert admin.list_group_offsets("kitchen")["orders", 0] == 0

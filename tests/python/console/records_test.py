@@ -282,5 +282,5 @@ def test_a_missing_right_is_named():
             producer.send("orders", b"tea").result()
         cluster.allow("ann", "describe", topic="orders")
         viewer = Viewer(cluster.console(user="ann"))
-        with pytest.raises(RefusedError, match="WRITE"):
-            viewer.press(viewer.page(address(*RECORDS), until="READ"), "Send")
+        assert "Send" not in text_of(viewer.page(address(*RECORDS), until="READ"))
+        assert "WRITE" in viewer.site.act("send_record", {"topic": "orders"})["html"]

@@ -2,15 +2,13 @@
 
 import json
 
-import pytest
-
 import pabal
 from pabal._health.findings import check_cluster
 from pabal._http.server import HttpError, HttpServer, Route
 from pabal.connect import ConfigError, Sink
 from pabal.registry_client import RegistryClient
 from pabal.streams import col
-from python.console.viewer import RefusedError, Viewer, rows_of, text_of
+from python.console.viewer import Viewer, rows_of, text_of
 
 READING = {
     *("ApiVersions", "Metadata", "FindCoordinator", "Fetch", "ListOffsets", "OffsetFetch"),
@@ -102,8 +100,8 @@ def test_a_missing_right_empties_one_panel():
         assert "instances and lag are unknown: not authorized for DESCRIBE on group shop" in text
         assert "No instance is running" not in text
         tree = viewer.page("#/connectors/standalone/quiet", until="Tasks running")
-        with pytest.raises(RefusedError, match="authorized"):
-            viewer.press(tree, "Pause")
+        assert tree.find(".//button") is None
+        assert "authorized" in viewer.site.act("pause_connector", {"name": "quiet"})["html"]
 
 
 def test_a_link_shows_its_lag_and_never_a_false_zero(cluster, viewer):
@@ -160,7 +158,7 @@ def test_a_failed_task_shows_in_the_list_with_its_trace_and_restarts(cluster, vi
         assert ("problem", "connector") in [one[:2] for one in check_cluster(admin, 10)]
     tree = viewer.page(place, until="Traceback")
     assert "task 0 of connector broken" in viewer.press(tree, "Restart task")["text"]
-    assert "restart connector broken" in viewer.press(tree, "Restart")["text"]
+    assert "Restarted connector broken" in viewer.press(tree, "Restart")["text"]
 
 
 def test_the_secrets_of_a_connector_stay_hidden_even_if_they_were_stored(cluster, viewer):

@@ -128,8 +128,8 @@ def test_a_missing_right_empties_one_panel():
             for address in ("topics/seen/keys", "topics/seen/settings", "brokers/0"):
                 viewer.page(address, "not authorized")
             assert rows_of(viewer.page("brokers", "not authorized"), "brokers")
-            with pytest.raises(RefusedError, match="not authorized"):
-                viewer.press(viewer.page("topics/seen"), "Delete", confirm="seen")
+            answer = viewer.site.act("delete_topic", {"topic": "seen", "confirm": "seen"})
+            assert "not authorized" in answer["html"]
 
 
 @pytest.mark.parametrize("policy", ["delete", "compact"])

@@ -8,9 +8,10 @@ import string
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
+from pabal._console.readings.rights import Right
 from pabal._console.source import Source
 
-__all__ = ["Action", "Outcome", "action", "check_confirmed"]
+__all__ = ["Action", "Outcome", "action", "check_confirmed", "on_group", "on_topic"]
 
 
 @dataclass(frozen=True)
@@ -21,6 +22,7 @@ class Outcome:
     python: str | None = None  # In place of the action's template.
     go: str | None = None  # The address to show next.
     file: tuple[str, bytes] | None = None  # The name and content of a download.
+    is_partial: bool = False  # The message says what is lacking, and is shown as a warning.
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,7 @@ class Action:
     writes: bool
     is_dangerous: bool
     is_fault: bool  # It needs a cluster in this process.
+    needs: Callable[..., Right] | None  # Takes the arguments that a page gives it.
 
     @property
     def name(self) -> str:
@@ -80,10 +83,25 @@ class Action:
 
 
 def action(
-    template: str, *, writes: bool = True, is_dangerous: bool = False, is_fault: bool = False
+    template: str,
+    *,
+    writes: bool = True,
+    is_dangerous: bool = False,
+    is_fault: bool = False,
+    needs: Callable[..., Right] | None = None,
 ) -> Callable[[Callable[..., Outcome | str]], Action]:
     """Make an action of a function that returns its `Outcome`, or only the message."""
-    return lambda run: Action(run, template, writes, is_dangerous, is_fault)
+    return lambda run: Action(run, template, writes, is_dangerous, is_fault, needs)
+
+
+def on_topic(operation: str) -> Callable[..., Right]:
+    """Return what an action ``needs`` on its argument ``topic``."""
+    return lambda topic, **_: Right(operation, "topics", (topic,))
+
+
+def on_group(operation: str) -> Callable[..., Right]:
+    """Return what an action ``needs`` on its argument ``group``."""
+    return lambda group, **_: Right(operation, "group", (group,))
 
 
 def check_confirmed(name: str, typed: str) -> None:

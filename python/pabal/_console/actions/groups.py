@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from pabal._base.arguments import offset, topic_partition
 from pabal._base.plurals import counted
-from pabal._console.actions.action import Outcome, action, check_confirmed
+from pabal._client import requests
+from pabal._console.actions.action import Outcome, action, check_confirmed, on_group
 from pabal._console.page_request import address
+from pabal._console.readings.worker_groups import connectors_of, sink_reading_as
 from pabal._console.source import TIMEOUT, Source
 from pabal._protocol.descriptions import TopicPartition
+from pabal.admin._admin import Admin, client_of
+
+if TYPE_CHECKING:
+    from pabal.connect import ConnectorStatus
 
 __all__ = ["delete_group", "group_address", "plan_text", "reset_group"]
 
@@ -27,7 +34,11 @@ def plan_text(moves: Iterable[tuple[TopicPartition, int | None, int]]) -> str:
     return json.dumps([(*place, before, after) for place, before, after in moves])
 
 
-@action("{cluster}.admin().alter_group_offsets({group}, {offsets})", is_dangerous=True)
+@action(
+    "{cluster}.admin().alter_group_offsets({group}, {offsets})",
+    is_dangerous=True,
+    needs=on_group("read"),
+)
 def reset_group(source: Source, group: str, plan: str) -> Outcome:
     """Commit the offsets of a preview, unless the group has members or has moved since."""
     try:
@@ -41,6 +52,8 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
         if members := admin.describe_group(group, timeout=TIMEOUT).members:
             count = counted(len(members), "member")
             raise ValueError(f"nothing was reset: group {group} has {count}; stop them first")
+        _refuse_sinks(source, admin, group, "reset")
+        _refuse_offsets_of_sinks(admin, group)
         committed = admin.list_group_offsets(group, timeout=TIMEOUT)
         for place, (before, _) in moves.items():
             if committed.get(place) != before:
@@ -57,10 +70,34 @@ def reset_group(source: Source, group: str, plan: str) -> Outcome:
     )
 
 
-@action("{cluster}.admin().delete_group({group})", is_dangerous=True)
+@action("{cluster}.admin().delete_group({group})", is_dangerous=True, needs=on_group("delete"))
 def delete_group(source: Source, group: str, confirm: str) -> Outcome:
     """Delete a group with its offsets."""
     check_confirmed(group, confirm)
     with source.admin() as admin:
+        _refuse_sinks(source, admin, group, "deleted")
         admin.delete_group(group, timeout=TIMEOUT)
     return Outcome(f"Deleted group {group}.", go=address("groups"))
+
+
+def _refuse_sinks(source: Source, admin: Admin, group: str, done: str) -> None:
+    """A sink is no member of its group, so the brokers would allow the change."""
+
+    def statuses_of(workers: str) -> dict[str, ConnectorStatus]:
+        with connectors_of(source, workers) as connectors:
+            return connectors.statuses()
+
+    if reason := sink_reading_as(group, admin.list_topics(timeout=TIMEOUT), statuses_of):
+        raise ValueError(f"nothing was {done}: {reason}")
+
+
+def _refuse_offsets_of_sinks(admin: Admin, group: str) -> None:
+    """The commits tell of a sink that was deleted, or whose workers this user may not see."""
+    from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET  # Slow to import.
+
+    commits = requests.group_offsets.committed(client_of(admin).within(TIMEOUT), group).values()
+    if any(one.metadata.startswith((OFFSET_OF_GROUP, OFFSET_OF_TARGET)) for one in commits):
+        raise ValueError(
+            "nothing was reset: a connector has committed these offsets; change them with pabal "
+            "connect offsets"
+        )

@@ -4,20 +4,32 @@ from __future__ import annotations
 
 import json
 import shlex
+from dataclasses import replace
 
 from pabal._base.plurals import counted
+from pabal._client.dead_letters.headers import last_letter_in
+from pabal._client.dead_letters.topics import redrive_command
 from pabal._client.producing.producer import Producer
-from pabal._console.actions.action import Outcome, action
+from pabal._console.actions.action import Outcome, action, on_topic
 from pabal._console.markup.record_fields import Header, has_damaged_name, headers_of
 from pabal._console.markup.record_views import View, view_of
 from pabal._console.page_request import address
 from pabal._console.readings.conventions import Draft, encoded, partition_of
+from pabal._console.readings.envelopes import Lens
+from pabal._console.readings.query import Query
 from pabal._console.readings.searches import Searches, all_matches, records_at
 from pabal._console.source import TIMEOUT, Source
 from pabal._protocol.records import Record, json_of_bytes, json_of_record
-from pabal.tables._search.decoding import decoder_for
+from pabal._rows.registry_formats import PARTS
 
-__all__ = ["cancel_search", "download_record", "export_records", "resend_record", "send_record"]
+__all__ = [
+    "cancel_search",
+    "download_record",
+    "export_records",
+    "resend_record",
+    "send_record",
+    "why_no_resend",
+]
 
 _LARGEST_REQUEST = 100 << 20  # The topic's own limit decides.
 _LONGEST_PYTHON = 2000
@@ -45,14 +57,30 @@ def send_record(
 @action(
     "r = {cluster}.topic({topic}).search(start={{{partition}: {offset}}}, limit=1)[0]\n"
     + _PRODUCER
-    + "producer.send({topic}, r.value, key=r.key, headers=r.headers, partition={partition})"
+    + "producer.send({topic}, r.value, key=r.key, headers=r.headers, partition={partition})",
+    needs=on_topic("write"),
 )
 def resend_record(source: Source, topic: str, partition: int, offset: int) -> Outcome:
     """Append a copy of a record to its partition, with the time of now."""
     record = _record(source, topic, partition, offset)
+    if refusal := why_no_resend(record):
+        raise ValueError(f"nothing was sent: this {refusal}")
     if has_damaged_name(record.headers):
         raise ValueError("a header's name is not UTF-8, so the record cannot be copied exactly")
     return _send(source, topic, partition, record.key, record.value, record.headers)
+
+
+def why_no_resend(record: Record) -> str | None:
+    """Return what a dead letter is, whose copy would only be another one; None for any other."""
+    if (letter := last_letter_in(record)) is None:
+        return None
+    if letter.origin is None:
+        return "is a dead letter, but not of a record in a topic, so it cannot be sent back"
+    topic, partition, offset = letter.origin
+    return (
+        f"is the dead letter of offset {offset} in {topic}-{partition}. To have the group's dead "
+        f"letters handled again, run {redrive_command(letter.group, record.topic)}"
+    )
 
 
 @action("", writes=False)
@@ -73,16 +101,11 @@ def export_records(source: Source, search: int, decodes: int = 0) -> Outcome:
     _, shown = source.kept(Searches).find(search)
     records, lack = all_matches(source, shown)
     topic, done = shown.query.topic, f"Exported {counted(len(records), 'record', commas=True)}"
-    if not decodes:
-        return _exported(source, records, topic, topic, done + lack)
-    decoder = decoder_for(topic, source.registry)
-    lines = "".join(
-        f'{{"partition": {one.partition}, "offset": {one.offset}, "timestamp": {one.timestamp}, '
-        f'"key": {_json(view_of(one, "key", "", decoder))}, '
-        f'"value": {_json(view_of(one, "value", "", decoder))}}}\n'
-        for one in records
-    )
-    return Outcome(f"{done}{lack}.", file=(f"{topic}-decoded.jsonl", lines.encode()))
+    if decodes:
+        outcome = _decoded(source, shown.query, records, done + lack)
+    else:
+        outcome = _exported(source, records, topic, topic, done + lack)
+    return replace(outcome, is_partial=outcome.is_partial or bool(lack))
 
 
 @action("", writes=False)
@@ -99,8 +122,40 @@ def _record(source: Source, topic: str, partition: int, offset: int) -> Record:
     raise ValueError(f"{topic}-{partition} has no record at offset {offset}")
 
 
+def _decoded(source: Source, query: Query, records: list[Record], done: str) -> Outcome:
+    """Write the records as the table shows them."""
+    lens, lines, problems = Lens(query.topic, source.registry, query.changes), [], []
+    for record in records:
+        shown = lens.shown(record)
+        key, value = (view_of(shown, part, "", lens.decoder) for part in PARTS)
+        place = f"offset {record.offset} of partition {record.partition}"
+        for part, view in zip(PARTS, (key, value), strict=True):
+            if view.lacks_registry:
+                reason = f"because of the {part} at {place}. {view.problem}"
+                raise ValueError(f"nothing was exported, {reason}")
+        if problem := value.problem or key.problem:
+            problems.append(f"{place}. {problem}")
+        lines.append(
+            f'{{"partition": {record.partition}, "offset": {record.offset}, '
+            f'"timestamp": {record.timestamp}, "key": {_key_json(key)}, "value": {_json(value)}}}\n'
+        )
+    message = f"{done}."
+    if problems and len(problems) == len(records):
+        raise ValueError(f"nothing was exported, because no record can be decoded: {problems[0]}")
+    if problems:
+        message += f" Not decoded: {len(problems):,}, such as {problems[0]}"
+    file = f"{query.topic}-decoded.jsonl", "".join(lines).encode()
+    return Outcome(message, file=file, is_partial=bool(problems))
+
+
+def _key_json(key: View) -> str:
+    """A key such as ``1234`` or ``true`` is a text, unless a schema says otherwise."""
+    is_bare = not (key.data or b"").lstrip().startswith((b"{", b"[", b'"'))
+    return _json(View(key.data) if key.label == "JSON" and is_bare else key)
+
+
 def _json(view: View) -> str:
-    if view.kind == "json":
+    if view.kind == "json" or (view.kind == "number" and view.label != "uuid"):
         return view.one_line()
     return json.dumps(json_of_bytes(view.data), ensure_ascii=False)
 

@@ -7,13 +7,20 @@ from typing import Literal
 
 from pabal._client.requests.topic_notices import described
 from pabal._console.actions.action import Outcome, action
+from pabal._console.readings.rights import Right
 from pabal._console.source import TIMEOUT, Source
 from pabal.admin._admin import client_of
 
 __all__ = ["change_secret", "change_setting", "idle_retention", "take_back_setting"]
 
 
-@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: {value}}})")
+def _right(kind: str, owner: str, **_: object) -> Right:
+    if kind == "topic":
+        return Right("alter_configs", "topics", (owner,))
+    return Right("alter_configs", "cluster")
+
+
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: {value}}})", needs=_right)
 def change_setting(
     source: Source, kind: str, owner: str, name: str, value: str, back: str
 ) -> Outcome:
@@ -22,7 +29,7 @@ def change_setting(
     return Outcome(message + idle_retention(source, owner, [name] * (kind == "topic")), go=back)
 
 
-@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: secret}})")
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: secret}})", needs=_right)
 def change_secret(
     source: Source, kind: str, owner: str, name: str, value: str, back: str
 ) -> Outcome:
@@ -32,7 +39,7 @@ def change_secret(
     return Outcome(f"Changed {_alter(source, kind, owner, name, value)}.", go=back)
 
 
-@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: None}})")
+@action("{cluster}.admin().alter_configs({kind}, {owner}, {{{name}: None}})", needs=_right)
 def take_back_setting(source: Source, kind: str, owner: str, name: str, back: str) -> Outcome:
     """Let the next value apply: that of the brokers, of their file, or the default."""
     return Outcome(f"Took back {_alter(source, kind, owner, name, None)}.", go=back)

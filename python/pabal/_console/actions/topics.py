@@ -5,9 +5,10 @@ from __future__ import annotations
 from pabal import _core
 from pabal._base.arguments import topic_name, whole
 from pabal._base.plurals import counted
-from pabal._console.actions.action import Outcome, action, check_confirmed
+from pabal._console.actions.action import Outcome, action, check_confirmed, on_topic
 from pabal._console.actions.settings import idle_retention
 from pabal._console.page_request import address
+from pabal._console.readings.rights import Right
 from pabal._console.readings.searches import Searches
 from pabal._console.source import TIMEOUT, Source
 from pabal.admin._admin import client_of
@@ -17,7 +18,10 @@ from pabal.tables._clearing import clear
 __all__ = ["add_partitions", "clear_topic", "create_topic", "delete_topic"]
 
 
-@action("{cluster}.admin().create_topic({name}, {partitions}, {replication}, config={settings})")
+@action(
+    "{cluster}.admin().create_topic({name}, {partitions}, {replication}, config={settings})",
+    needs=lambda: Right("create", "any topic"),
+)
 def create_topic(
     source: Source,
     name: str,
@@ -42,7 +46,7 @@ def create_topic(
     )
 
 
-@action("{cluster}.admin().create_partitions({topic}, {total})")
+@action("{cluster}.admin().create_partitions({topic}, {total})", needs=on_topic("alter"))
 def add_partitions(source: Source, topic: str, total: int) -> str:
     """Give a topic more partitions."""
     with source.admin() as admin:
@@ -50,7 +54,7 @@ def add_partitions(source: Source, topic: str, total: int) -> str:
     return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
 
 
-@action("{cluster}.topic({topic}).clear()", is_dangerous=True)
+@action("{cluster}.topic({topic}).clear()", is_dangerous=True, needs=on_topic("delete"))
 def clear_topic(source: Source, topic: str, confirm: str) -> str:
     """Delete the records of a topic."""
     check_confirmed(topic, confirm)
@@ -60,7 +64,7 @@ def clear_topic(source: Source, topic: str, confirm: str) -> str:
     return f"Deleted all records of {topic}."
 
 
-@action("{cluster}.admin().delete_topic({topic})", is_dangerous=True)
+@action("{cluster}.admin().delete_topic({topic})", is_dangerous=True, needs=on_topic("delete"))
 def delete_topic(source: Source, topic: str, confirm: str) -> Outcome:
     """Delete a topic with its records."""
     check_confirmed(topic, confirm)

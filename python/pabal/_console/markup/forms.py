@@ -8,13 +8,38 @@ from collections.abc import Mapping
 from pabal._console.actions.action import Action
 from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.page_request import Visit
+from pabal._console.readings.rights import Right, operations
 
-__all__ = ["button", "choice", "copy_button", "field", "folded", "form", "query_form", "target"]
+__all__ = [
+    "button",
+    "choice",
+    "copy_button",
+    "field",
+    "folded",
+    "form",
+    "has_right",
+    "may_run",
+    "query_form",
+    "target",
+]
+
+
+def may_run(visit: Visit, action: Action, /, **arguments: object) -> bool:
+    """Return whether the console and its user may run an action with these arguments."""
+    if not action.is_allowed(visit.source):
+        return False
+    return action.needs is None or has_right(visit, action.needs(**arguments))
+
+
+def has_right(visit: Visit, right: Right) -> bool:
+    """Return whether the user has a right. If the brokers cannot tell, they judge the action."""
+    seen = visit.peek(operations, right.kind, right.names)
+    return seen.error is not None if seen.value is None else right.operation in seen.value
 
 
 def button(visit: Visit, label: str, action: Action, /, **arguments: object) -> Child:
     """Return a button that runs an action; nothing if the console may not."""
-    if not action.is_allowed(visit.source):
+    if not may_run(visit, action, **arguments):
         return None
     press = tag("button", label)
     if python := action.python(arguments, visit.source):
@@ -35,7 +60,7 @@ def form(
 
     ``python`` replaces that of the action's template.
     """
-    if not action.is_allowed(visit.source):
+    if not may_run(visit, action, **arguments):
         return None
     press = tag("button", label, class_="danger" if action.is_dangerous else "primary")
     shown = tag("pre", str(python or action.python(arguments, visit.source)), class_="python")

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from http import HTTPStatus
 from itertools import groupby
 
 from pabal._console.markup.elements import Child, Element, tag
 from pabal._keys.binary_numbers import KINDS, number_in
 from pabal._protocol.records import Record
+from pabal.registry._client import RegistryError, RegistryUnavailableError
 from pabal.tables._search.decoding import Part, RecordDecoder, framed
 
 __all__ = ["FORMATS", "MOST_SHOWN", "View", "marked", "view_of", "view_of_bytes"]
@@ -41,6 +43,7 @@ class View:
     label: str = ""
     problem: str = ""  # Why they are not shown in the format that was expected.
     spelling: str = ""  # Of a form's field that takes the text that is shown, if that was decoded.
+    lacks_registry: bool = False  # A registry that answers might decode them.
 
     def line(self, length: int, null: str = "null") -> Element:
         """Return the beginning, for a cell of a table."""
@@ -78,7 +81,7 @@ def view_of(record: Record, part: Part, wanted: str, decoder: RecordDecoder | No
     data = getattr(record, part)
     if data is None or wanted in ("text", "hex"):
         return View(data, wanted, FORMATS[wanted])
-    problem = ""
+    problem, lacks_registry = "", False
     try:
         if decoder and (decoded := decoder.decode(record, part)):
             if wanted not in ("", "json", decoded.format.lower()):
@@ -89,16 +92,20 @@ def view_of(record: Record, part: Part, wanted: str, decoder: RecordDecoder | No
                 return View(decoded.json, kind, decoded.label, problem, spelling)
     except ValueError as error:
         problem = f"It cannot be decoded by its {error}"
+        cause = error.__cause__
+        is_refused = isinstance(cause, RegistryError) and cause.status != HTTPStatus.NOT_FOUND
+        lacks_registry = is_refused or isinstance(cause, RegistryUnavailableError)
     view = view_of_bytes(data)
     frame = framed(record, part)
     if not wanted and (number := _number(data, part)) is not None:
-        return number
+        return replace(number, problem=problem * lacks_registry, lacks_registry=lacks_registry)
     if decoder is None and frame and (wanted or (part == "value" and frame[0] != 0)):
         problem = f"It may have schema {frame[0]}. To decode it, start the console with a registry."
+        lacks_registry = True
     elif wanted and not problem and view.kind != wanted:
         reason = "is not valid JSON" if wanted == "json" else "does not start with a schema's id"
         problem = f"It {reason}."
-    return View(data, view.kind, view.label, problem)
+    return View(data, view.kind, view.label, problem, lacks_registry=lacks_registry)
 
 
 def _number(data: bytes, part: Part) -> View | None:

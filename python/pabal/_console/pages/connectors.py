@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pabal._console.actions import connectors as actions
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import button, folded
+from pabal._console.markup.forms import button, folded, may_run
 from pabal._console.markup.parts import Tone, badge, count_text, empty, facts, figures, link, notice
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit, address
@@ -16,7 +16,7 @@ from pabal._console.pages.frame import Page
 from pabal._console.pages.topic_parts import footnote
 from pabal._console.readings import subjects
 from pabal._console.readings.worker_groups import WorkerGroup, worker_group
-from pabal._health.connectors import STANDALONE, find_groups
+from pabal._health.connectors import STANDALONE, find_groups, has_worker
 
 if TYPE_CHECKING:
     from pabal.connect import ConnectorStatus, TaskStatus
@@ -108,6 +108,8 @@ def _troubles(status: ConnectorStatus) -> list[tuple[Tone, str]]:
         found.append((_TONES.get(status.state, "warn"), status.error))
     if status.state == "UNASSIGNED":
         found.append(("warn", "A task waits for a worker. If this lasts, start one."))
+    elif status.state == "FAILED" and not has_worker(status):
+        found.append(("warn", "Its worker has ended. Remove the cause, and start it again."))
     found.extend(("warn", f"{what} is not copied: {why}") for what, why in status.problems.items())
     if status.waiting_for:
         found.append(("info", f"It waits for {status.waiting_for}."))
@@ -149,12 +151,14 @@ def _summary(visit: Visit, group: str, name: str) -> Child:
 
 
 def _buttons(visit: Visit, group: str, status: ConnectorStatus) -> Child:
-    switch = ("Pause", actions.pause_connector)
+    offered = {"Pause": actions.pause_connector}
     if status.target != "RUNNING":
-        switch = ("Resume", actions.resume_connector)
+        offered = {"Resume": actions.resume_connector}
+    if not actions.why_no_restart(status):
+        offered["Restart"] = actions.restart_connector
     buttons = (
         button(visit, label, action, group=_argument(group), name=status.name)
-        for label, action in (switch, ("Restart", actions.restart_connector))
+        for label, action in offered.items()
     )
     return tag("div", buttons, class_="row switches")
 
@@ -169,7 +173,8 @@ def _tasks(visit: Visit, group: str, status: ConnectorStatus) -> Child:
         Column("Retries", lambda task: task.retries, is_number=True),
         Column("Lag", lambda task: task.lag, _lag, is_number=True),
     ]
-    if len(status.tasks) > 1 and not visit.source.read_only:
+    may_restart = may_run(visit, actions.restart_task, group=_argument(group))
+    if len(status.tasks) > 1 and may_restart and not actions.why_no_restart(status):
         restart = partial(
             button, visit, "Restart task", actions.restart_task, group=_argument(group)
         )

@@ -9,7 +9,7 @@ from pabal._base import real_time
 from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.markup.parts import Tone, badge, duration_text, link, muted
 from pabal._console.page_request import Visit, address
-from pabal._console.readings import subjects
+from pabal._console.readings import programs, subjects
 from pabal._console.readings.worker_groups import worker_group
 from pabal._console.watch import Seen
 from pabal._health.connectors import find_groups, of_connectors
@@ -46,6 +46,8 @@ def _findings(visit: Visit) -> Child:
         "disks": visit.peek(subjects.disks),
         "settings": visit.peek(subjects.settings),
         "transactions": visit.peek(subjects.transactions),
+        "programs": visit.peek(programs.found_programs),
+        "letters": visit.peek(subjects.dead_letters),
     }
     values, others = {name: one.value for name, one in seen.items()}, []
     for group in find_groups(layout.topics)[0]:
@@ -109,6 +111,11 @@ def _link(finding: Finding) -> Child:
         return None
     if kind == "quorum":
         return link("See quorum", address("brokers"))
+    if kind == "program":
+        page = address("streams", name) if name else address("streams")
+        return link("See program" if name else "See programs", page)
+    if finding.check == "dead-letters" and name:
+        return link("See dead letters", address("topics", name, "records"))
     if kind == "group" and not name:
         return link("See groups", address("groups", **{"groups.sort": "state"}))
     if not name or kind == "transaction":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
+from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._console.actions.groups import group_address
@@ -12,15 +13,21 @@ from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.markup.parts import NOTHING, Tone, badge, duration_text, link, muted, notice
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit
-from pabal._console.pages.findings import OLD_SECONDS
+from pabal._console.pages.findings import OLD_SECONDS, finding_list
 from pabal._console.readings import subjects
+from pabal._console.readings.worker_groups import sink_reading_as, worker_group
+from pabal._health.dead_letters import of_waiting
 from pabal._health.finding import Finding
 from pabal._health.history import LagPoint
 from pabal._health.lag import Groups, GroupState, Lag
 from pabal._health.reader_findings import of_group
 
+if TYPE_CHECKING:
+    from pabal.connect import ConnectorStatus
+
 __all__ = [
     "age_cell",
+    "dead_letters",
     "finder",
     "group_columns",
     "groups_of_topic",
@@ -30,6 +37,7 @@ __all__ = [
     "lag_charts",
     "lag_columns",
     "legend",
+    "sink_notice",
     "state_badge",
 ]
 
@@ -131,6 +139,25 @@ def finder(visit: Visit, groups: Groups) -> Callable[[GroupState], Finding | Non
     return lambda group: of_group(group, groups, settings, disks)
 
 
+def dead_letters(visit: Visit, group: str) -> Child:
+    """Return the findings about a group's dead letters, with links to them."""
+    letters = visit.peek(subjects.dead_letters).value
+    waiting = letters.waiting(group) if letters else []
+    return finding_list(map(of_waiting, waiting)) if waiting else None
+
+
+def sink_notice(visit: Visit, group: str) -> Element | None:
+    """Return what stands in place of the forms that change a group, if it is a connector's."""
+
+    def statuses_of(workers: str) -> Mapping[str, ConnectorStatus]:
+        found = visit.peek(worker_group, workers, None).value
+        return found.statuses if found else {}
+
+    layout = visit.peek(subjects.layout).value
+    reason = sink_reading_as(group, layout.topics if layout else (), statuses_of)
+    return notice("info", f"It cannot be reset here: {reason}.") if reason else None
+
+
 def group_columns(
     visit: Visit, groups: Groups, topic: str | None = None
 ) -> list[Column[GroupState]]:
@@ -139,16 +166,20 @@ def group_columns(
     def name(group: GroupState) -> Child:
         return link(group.id or muted("(empty id)"), group_address(group.id))
 
-    find = finder(visit, groups)
+    find, letters = finder(visit, groups), visit.peek(subjects.dead_letters).value
+
+    def troubles(group: GroupState) -> list[Element]:
+        badges = [badge("warn", one.text) for one in letters.waiting(group.id)] if letters else []
+        if found := find(group):
+            tone: Tone = "bad" if found.severity == "problem" else "warn"
+            badges.insert(0, badge(tone, _TROUBLES[found.check]))
+        return badges
 
     def state(group: GroupState) -> Child:
-        if (found := find(group)) is None:
-            return state_badge(group)
-        tone: Tone = "bad" if found.severity == "problem" else "warn"
-        return state_badge(group), " ", badge(tone, _TROUBLES[found.check])
+        return state_badge(group), [(" ", one) for one in troubles(group)]
 
     def troubles_first(group: GroupState) -> tuple[bool, str]:
-        return find(group) is None, group.description.state
+        return not troubles(group), group.description.state
 
     def members(group: GroupState) -> int | None:
         return None if group.problem else len(group.description.members)

@@ -10,13 +10,14 @@ from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal._console.actions.groups import group_address, plan_text, reset_group
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import choice, field, form, query_form
+from pabal._console.markup.forms import choice, field, form, has_right, may_run, query_form
 from pabal._console.markup.parts import NOTHING, empty, figures, link, muted, notice, time_text
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit
 from pabal._console.pages import group_parts as parts
 from pabal._console.pages.frame import Page
 from pabal._console.readings import subjects
+from pabal._console.readings.rights import Right
 from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading, subject
 from pabal._health.lag import GroupState, Lag
@@ -41,7 +42,7 @@ class _Move(NamedTuple):
 
 
 class _Plan(NamedTuple):
-    target: str  # A time is spelled out, with its zone.
+    target: str  # A time is spelled out with its zone, so that it can be typed again.
     moves: tuple[_Move, ...]
 
 
@@ -65,12 +66,14 @@ def _preview(reading: Reading, group: str, topics: tuple[str, ...], to: str, _tu
         return _Move(at, old, new, skipped, end - new)
 
     if isinstance(place, datetime):
-        to = time_text(place.timestamp(), "%Y-%m-%d %H:%M:%S %Z")
+        to = time_text(place.timestamp(), "%Y-%m-%d %H:%M:%S%:z")
     return _Plan(to, tuple(map(move, sorted(after))))
 
 
 def reset_form(visit: Visit, group: GroupState) -> Child:
     """Return the form that leads to a preview."""
+    if (refusal := parts.sink_notice(visit, group.id)) is not None:
+        return refusal
     if not group.topics:
         return empty("The group has no offsets to reset.")
     topics = {topic: topic for topic in group.topics}
@@ -101,6 +104,7 @@ def reset_page(visit: Visit, group: str) -> Page:
 
     groups = visit.peek(subjects.groups).value
     is_asked = groups is not None and group in groups.groups and "to" in visit.query
+    is_asked = is_asked and parts.sink_notice(visit, group) is None
     return Page(
         f"Reset {group}",
         [
@@ -157,6 +161,9 @@ def _effect(move: _Move) -> Child:
 def _button(visit: Visit, group: GroupState, moves: tuple[_Move, ...]) -> Child:
     if not reset_group.is_allowed(visit.source):
         return muted("This console is read-only.")
+    reading = Right("read", "topics", tuple(sorted({move.place.topic for move in moves})))
+    if not (may_run(visit, reset_group, group=group.id) and has_right(visit, reading)):
+        return muted("A reset needs the right to read the group and its topics.")
     if members := group.description.members:
         count = counted(len(members), "member")
         return notice("warn", f"The group has {count}. Stop them, then preview again.")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from pabal._console.actions.groups import delete_group
+from pabal._console.actions.groups import delete_group, reset_group
 from pabal._console.markup.charts import meter
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import field, form
+from pabal._console.markup.forms import field, form, may_run
 from pabal._console.markup.parts import NOTHING, badge, empty, figures, link, muted, notice
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit, address
@@ -66,15 +66,16 @@ def one_group(visit: Visit, group: str) -> Page:
     groups = visit.peek(subjects.groups).value
     if groups is None or (state := groups.groups.get(group)) is None:
         return Page(title, [visit.panel("", lambda: _absent(visit, group))])
-    may_change = delete_group.is_allowed(visit.source)
+    may_reset, may_delete = (may_run(visit, a, group=group) for a in (reset_group, delete_group))
+    may_delete = may_delete and parts.sink_notice(visit, group) is None
     return Page(
         title,
         [
             visit.panel("", lambda: _summary(visit, state)),
             visit.panel("Partitions", lambda: _partitions(visit, state)),
             visit.panel("Members", lambda: _members(visit, state)),
-            may_change and visit.panel("Reset", lambda: reset_form(visit, state), kind="main"),
-            may_change and visit.panel("Delete", lambda: _delete(visit, state), kind="side"),
+            may_reset and visit.panel("Reset", lambda: reset_form(visit, state), kind="main"),
+            may_delete and visit.panel("Delete", lambda: _delete(visit, state), kind="side"),
         ],
         beside=[parts.state_badge(state), _particulars(state)],
     )
@@ -111,6 +112,7 @@ def _summary(visit: Visit, group: GroupState) -> Child:
         parts.incomplete(replace(groups, unknown=())),
         group.problem and notice("warn", f"The state of this group is unknown: {group.problem}"),
         finding_list([found], with_links=False) if found else None,
+        parts.dead_letters(visit, group.id),
         figures(values),
         parts.lag_charts({group.id: groups.points(group.id)}) if group.positions else None,
     ]

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 
 from pabal._base.display import size_text
-from pabal._console.actions.records import download_record, resend_record
+from pabal._console.actions.records import download_record, resend_record, why_no_resend
 from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.markup.forms import button, copy_button, folded
 from pabal._console.markup.parts import NOTHING, empty, link, muted, notice, time_text
@@ -23,13 +23,13 @@ from pabal._console.page_request import Visit, address
 from pabal._console.pages.frame import Page, topic_page
 from pabal._console.pages.record_form import record_form
 from pabal._console.readings.conventions import Draft, draft_of
+from pabal._console.readings.envelopes import Lens
 from pabal._console.readings.extents import extent_of
-from pabal._console.readings.searches import records_at, unwrapped
+from pabal._console.readings.searches import records_at
 from pabal._console.source import Source
 from pabal._console.watch import Reading, subject
 from pabal._protocol.records import Record
-from pabal._rows.unwrapping import Unwrapper
-from pabal.tables._search.decoding import Part, decoder_for
+from pabal.tables._search.decoding import Part
 
 __all__ = ["record_page", "timestamp_text"]
 
@@ -66,10 +66,10 @@ def _read(source: Source, topic: str, partition: int, offset: int, wanted: str) 
     views: dict[Part, View] = {}
     row = None
     if record is not None:
-        decoder = decoder_for(topic, source.registry)
-        views["key"] = view_of(record, "key", "hex" if wanted == "hex" else "", decoder)
-        views["value"] = view_of(record, "value", wanted, decoder)
-        change = unwrapped(record, None if wanted else Unwrapper(source.registry), decoder)
+        lens = Lens(topic, source.registry)
+        views["key"] = view_of(record, "key", "hex" if wanted == "hex" else "", lens.decoder)
+        views["value"] = view_of(record, "value", wanted, lens.decoder)
+        change = record if wanted else lens.shown(record)
         if change.value not in (None, record.value):
             row = view_of_bytes(change.value).block()
     return _Place(
@@ -147,13 +147,14 @@ def _summary(visit: Visit, title: str, found: _Place) -> Child:
         reason = "It was deleted or compacted, is a transaction's marker, or is not written yet."
         return [_heading(title, tools=pager), empty(f"There is no record at this offset. {reason}")]
     setter = "broker" if record.timestamp_type == "append" else "producer"
+    refusal = why_no_resend(record)
     tools = [
         pager,
         button(visit, "Export", download_record, part="record", **_where(record)),
-        button(visit, "Send again", resend_record, **_where(record)),
+        not refusal and button(visit, "Send again", resend_record, **_where(record)),
     ]
     time = muted(f"{timestamp_text(record.timestamp)}, set by the {setter}")
-    return _heading(title, time, tools=tools)
+    return [_heading(title, time, tools=tools), refusal and notice("info", f"This {refusal}.")]
 
 
 def _part(visit: Visit, record: Record, part: Part, found: _Place) -> Child:

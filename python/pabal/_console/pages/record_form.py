@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pabal._client.dead_letters.headers import last_letter_in
 from pabal._console.actions.records import send_record
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import choice, field, form
+from pabal._console.markup.forms import choice, field, form, has_right
 from pabal._console.markup.parts import empty
 from pabal._console.markup.record_fields import SPELLINGS, has_damaged_name, headers_of, lines_of
 from pabal._console.markup.record_views import MOST_SHOWN
 from pabal._console.page_request import Visit
 from pabal._console.readings.conventions import Draft, usual_drafts
+from pabal._console.readings.rights import Right
 from pabal._protocol.records import Record
 from pabal.tables._search.decoding import Part
 from pabal.tables._search.merging import size_of
@@ -25,8 +27,12 @@ def record_form(
     original: Record | None = None,
     drafts: Mapping[Part, Draft] | None = None,
 ) -> Child:
-    """Return the form; nothing if the console is read-only."""
-    if not send_record.is_allowed(visit.source):
+    """Return the form, if the user may send. A dead letter's copy goes where its record was."""
+    letter = None if original is None else last_letter_in(original)
+    origin = letter.origin if letter and letter.is_copy else None
+    topic = origin.topic if origin else topic
+    writing = Right("write", "topics", (topic,))
+    if not (send_record.is_allowed(visit.source) and has_right(visit, writing)):
         return None
     drafts = drafts or visit.peek(usual_drafts, topic).value or {}
     (key_as, key), (value_as, value) = drafts.get("key", Draft()), drafts.get("value", Draft())
@@ -34,8 +40,9 @@ def record_form(
     if original is not None:
         if size_of(original) > MOST_SHOWN:
             return empty("It is too large to edit here. Export it, and use pabal produce.")
-        headers, partition = lines_of(original.headers), str(original.partition)
-        if headers_of(headers) != original.headers or has_damaged_name(original.headers):
+        own = letter.headers if letter and origin else original.headers
+        headers, partition = lines_of(own), str((origin or original).partition)
+        if headers_of(headers) != own or has_damaged_name(own):
             return empty("It has a header whose name cannot be edited as text.")
     line_count = min(headers.count("\n") + 2, 8)
     fields = [

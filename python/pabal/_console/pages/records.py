@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from functools import partial
 
@@ -19,6 +20,7 @@ from pabal._console.page_request import Visit, address
 from pabal._console.pages.frame import Page, topic_page
 from pabal._console.pages.record import record_page, timestamp_text
 from pabal._console.pages.record_form import record_form
+from pabal._console.readings.envelopes import CHANGES
 from pabal._console.readings.query import ORDERS, Query
 from pabal._console.readings.searches import PAGE_COUNT, Results, Row, Searches, results
 from pabal._health.finding import named
@@ -39,6 +41,9 @@ _EXAMPLES = {
     "value is None": "tombstones",
 }
 _TRANSACTIONS = {"": "Only committed", "yes": "Also aborted or open"}
+_IN_PYTHON = "unwrap=True filters the rows within these envelopes"
+_IN_THE_FORM = "to filter the rows within these envelopes, set Debezium to Rows"
+_OF_ENVELOPES = re.compile(r"(before|after|source)\..+|before|after|op|ts_[mun]s")
 
 
 def page(visit: Visit, topic: str) -> Page:
@@ -72,6 +77,7 @@ def _form(visit: Visit, query: Query, run: object) -> Child:
             choice("Order", "order", ORDERS, query.order),
             choice("Transactions", "aborted", _TRANSACTIONS, query.aborted),
             choice("Format", "format", FORMATS, query.format),
+            choice("Debezium", "changes", CHANGES, query.changes),
         ),
         tag(
             "div",
@@ -109,7 +115,8 @@ def _results(visit: Visit, query: Query, version: int) -> Child:
     is_decoded = visit.source.registry is not None and query.where and report.ending is None
     return [
         _status(visit, found),
-        [notice("warn", note) for note in report.notes],
+        [notice("warn", note.replace(_IN_PYTHON, _IN_THE_FORM)) for note in report.notes],
+        _envelope_hint(found),
         [
             notice("info", f"{counted(count, 'value')} on this page: {problem}")
             for problem, count in problems.most_common(2)
@@ -119,6 +126,15 @@ def _results(visit: Visit, query: Query, version: int) -> Child:
         _table(visit, found),
         _foot(visit, found),
     ]
+
+
+def _envelope_hint(found: Results) -> Child:
+    """The names in a filter word this hint, but they never choose what is searched."""
+    query = found.query
+    is_likely = any(map(_OF_ENVELOPES.fullmatch, query.fields()))
+    if query.changes or not is_likely or found.rows or found.report.ending is None:
+        return None
+    return notice("info", "For the fields of Debezium's envelope, set Debezium to Envelopes.")
 
 
 def _state(found: Results) -> tuple[Tone, str]:
@@ -227,13 +243,18 @@ def _foot(visit: Visit, found: Results) -> Child:
     query, report = found.query, found.report
     where = [repr(query.condition)] if query.condition else []
     options = query._replace(rest="").options()
-    if where and any(row.is_unwrapped for row in found.rows):
+    is_rewritten = bool(where or query.key) and any(row.is_rewritten for row in found.rows)
+    if is_rewritten and not query.changes:
         options["unwrap"] = True
     if visit.source.registry:
         options["registry"] = urls_of(visit.source.registry)
     arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
     call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"
     python = f"{visit.source.python()}.topic({query.topic!r}).{call}"
+    if is_rewritten and query.changes:
+        python = ""  # `search` has no view of envelopes without their schemas.
+    elif is_rewritten and query.filtered_fields():
+        python += "  # There, a delete lacks the fields of its key."
     is_oldest = query.order == "oldest"
     has_more = (
         report.ending and query.order != "live" and report.rest.keys() - report.problems.keys()

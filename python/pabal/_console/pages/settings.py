@@ -8,7 +8,7 @@ from typing import Literal
 from pabal._base.display import size_text
 from pabal._console.actions.settings import change_secret, change_setting, take_back_setting
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import button, field, form
+from pabal._console.markup.forms import button, field, form, may_run
 from pabal._console.markup.parts import NOTHING, badge, duration_text, empty, link, muted, notice
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit
@@ -91,7 +91,7 @@ def settings_table(visit: Visit, kind: Kind, owner: str) -> Child:
     entries = visit.get(configs, kind, owner)
     if not entries:  # How Kafka answers for some resources that a user may not describe.
         return empty("The broker lists no settings.")
-    may_change = change_setting.is_allowed(visit.source)
+    may_change = may_run(visit, change_setting, kind=kind, owner=owner)
     edited = visit.query.get("edit")
     deletes = "cleanup.policy" not in entries or "delete" in (entries["cleanup.policy"].value or "")
 

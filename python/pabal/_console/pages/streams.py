@@ -19,10 +19,19 @@ from pabal._console.markup.parts import (
 )
 from pabal._console.markup.tables import Column, table
 from pabal._console.page_request import Visit, address
+from pabal._console.pages.findings import finding_list
 from pabal._console.pages.frame import Page
-from pabal._console.pages.group_parts import age_cell, incomplete, lag_cell, lag_columns, legend
+from pabal._console.pages.group_parts import (
+    age_cell,
+    dead_letters,
+    incomplete,
+    lag_cell,
+    lag_columns,
+    legend,
+)
 from pabal._console.pages.topic_parts import footnote
 from pabal._console.readings import programs, subjects
+from pabal._health.programs import of_failure
 
 if TYPE_CHECKING:
     from pabal._health.lag import GroupState, Lag
@@ -31,7 +40,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ROUTES"]
 
-_TONES: dict[str, Tone] = {"running": "good", "rebalancing": "warn"}
+_TONES: dict[str, Tone] = {"running": "good", "rebalancing": "warn", "failed": "bad"}
 
 
 def streams(visit: Visit) -> Page:
@@ -51,8 +60,8 @@ def _list(visit: Visit) -> Child:
         Column("Program", lambda name: name, lambda name: link(name, address("streams", name))),
         Column(
             "State",
-            lambda name: _state(groups.get(name)),
-            lambda name: _badge(groups.get(name)),
+            lambda name: _state(groups.get(name), has_failed=name in found.failures),
+            lambda name: _badge(groups.get(name), has_failed=name in found.failures),
         ),
         Column("Instances", lambda name: _instance_count(groups.get(name)), is_number=True),
         *lag_columns(lag),
@@ -67,6 +76,10 @@ def _list(visit: Visit) -> Child:
             notice("warn", f"The state of {name} is unknown: {groups[name].problem}")
             for name in sorted(found.ids & groups.keys())
             if groups[name].problem
+        ],
+        [
+            notice("bad", of_failure(name, error, everything).text)
+            for name, error in found.failures.items()
         ],
         [notice("warn", f"{name} may be a program: {why}") for name, why in found.unread.items()],
         table(
@@ -89,14 +102,19 @@ def program(visit: Visit, name: str) -> Page:
     has_topic = found is not None and name in found.ids
     if not has_topic and not (group and group.description.type == "streams"):
         return Page(name, [visit.panel("", lambda: _missing(visit, name))])
+    error = found.failures.get(name) if found else None
+    failure = error is not None and finding_list(
+        [of_failure(name, error, everything)], with_links=False
+    )
     panels = [
-        visit.panel("", lambda: _summary(visit, name)),
+        visit.panel("", lambda: [failure, dead_letters(visit, name), _summary(visit, name)]),
         visit.panel("Instances", lambda: _instances(visit, group))
         if group and not group.problem
         else None,
         visit.panel("State", lambda: _stores(visit, name), kind="service") if has_topic else None,
     ]
-    return Page(name, panels, beside=_badge(group) if everything else None)
+    beside = _badge(group, has_failed=error is not None) if everything else None
+    return Page(name, panels, beside=beside)
 
 
 def _missing(visit: Visit, name: str) -> Child:
@@ -176,10 +194,12 @@ def _fields(fields: Mapping[str, str]) -> Child:
 
 
 def _instance_count(group: GroupState | None) -> int | None:
-    return None if _state(group) == "unknown" or not group else len(group.description.members)
+    return None if group is None or group.problem else len(group.description.members)
 
 
-def _state(group: GroupState | None) -> str:
+def _state(group: GroupState | None, *, has_failed: bool) -> str:
+    if has_failed and not _instance_count(group):
+        return "failed"
     if group is None or group.problem:
         return "unknown"
     if not group.description.members:
@@ -187,8 +207,9 @@ def _state(group: GroupState | None) -> str:
     return "running" if group.description.state == "Stable" else "rebalancing"
 
 
-def _badge(group: GroupState | None) -> Child:
-    return badge(_TONES.get(_state(group), "plain"), _state(group))
+def _badge(group: GroupState | None, *, has_failed: bool) -> Child:
+    state = _state(group, has_failed=has_failed)
+    return badge(_TONES.get(state, "plain"), state)
 
 
 ROUTES = {"streams": streams, "streams/{name}": program}

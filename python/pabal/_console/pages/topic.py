@@ -7,7 +7,7 @@ from pabal._client.requests.own_topics import keeper_of
 from pabal._console.actions.topics import add_partitions, clear_topic, delete_topic
 from pabal._console.markup.charts import meter
 from pabal._console.markup.elements import Child, tag
-from pabal._console.markup.forms import field, folded, form
+from pabal._console.markup.forms import field, folded, form, may_run
 from pabal._console.markup.parts import (
     NOTHING,
     badge,
@@ -37,7 +37,8 @@ def topic(visit: Visit, topic: str) -> Page:
     """Return the first tab of a topic."""
 
     def panels(described: TopicDescription) -> Child:
-        may_change = delete_topic.is_allowed(visit.source) and not keeper_of(topic)
+        changes = add_partitions, delete_topic
+        may_change = not keeper_of(topic) and any(may_run(visit, a, topic=topic) for a in changes)
         return [
             visit.panel("", lambda: _partitions(visit, described)),
             groups_of_topic(visit, topic),
@@ -133,10 +134,15 @@ def _changes(visit: Visit, topic: TopicDescription) -> Child:
     kept = notice("bad", "All records are deleted for good. Settings and groups stay.")
     clearing = form(visit, "Empty", clear_topic, confirm, topic=topic.name)
     deletion = form(visit, "Delete", delete_topic, confirm, topic=topic.name)
+    editors = {
+        "Add partitions": (moving, growth),
+        "Empty this topic": (kept, clearing),
+        "Delete this topic": (loss, deletion),
+    }
     return [
-        folded("Add partitions", tag("div", moving, growth, class_="editor")),
-        folded("Empty this topic", tag("div", kept, clearing, class_="editor")),
-        folded("Delete this topic", tag("div", loss, deletion, class_="editor")),
+        folded(title, tag("div", warning, editor, class_="editor"))
+        for title, (warning, editor) in editors.items()
+        if editor is not None
     ]
 
 

@@ -5,29 +5,19 @@ The addresses of their instances come from records, so the console never connect
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal._console.readings import subjects
-from pabal._console.source import TIMEOUT, Source
+from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading, subject
-from pabal.admin._links.commit_log import is_program_key
-from pabal.errors import KafkaError, PabalError
-from pabal.tables._search.topic_search import newest
+from pabal._health.programs import Programs, read_programs
+from pabal.admin._links.commit_log import SUFFIX
+from pabal.errors import PabalError
 
 if TYPE_CHECKING:
     from pabal.streams._building.changes import StoreDescription
 
-__all__ = ["Found", "Program", "found_programs", "program"]
-
-_ENDING = "-program"
-
-
-class Found(NamedTuple):
-    """The ids of the programs, and for further ids why their topics could not be read."""
-
-    ids: frozenset[str]
-    unread: Mapping[str, str]
+__all__ = ["Program", "found_programs", "program"]
 
 
 class Program(NamedTuple):
@@ -38,30 +28,11 @@ class Program(NamedTuple):
     urls: list[str]
 
 
-def _verdicts(source: Source) -> dict[str, bool]:
-    """By the id of a topic, whether it is a program's."""
-    return {}
-
-
 @subject(every=5.0)
-def found_programs(reading: Reading) -> Found:
-    """Any topic may be named like a program's, and be large, so its newest record decides."""
-    verdicts, ids, unread = reading.source.kept(_verdicts), set(), {}
-    for name, topic in reading.need(subjects.layout).topics.items():
-        if not name.endswith(_ENDING) or len(topic.partitions) > 2:
-            continue
-        if topic.id not in verdicts:
-            try:
-                last = newest(topic=name, limit=1, timeout=TIMEOUT, **reading.source.connection)
-                if last:
-                    verdicts[topic.id] = is_program_key(last[0].key)
-                elif last.report.problems:
-                    unread[name.removesuffix(_ENDING)] = last.report.problems[0]
-            except KafkaError as error:
-                unread[name.removesuffix(_ENDING)] = str(error)
-        if verdicts.get(topic.id):
-            ids.add(name.removesuffix(_ENDING))
-    return Found(frozenset(ids), unread)
+def found_programs(reading: Reading) -> Programs:
+    """The ids of the programs, and the errors of those that have failed."""
+    layout = reading.need(subjects.layout)
+    return read_programs(reading.source.connection, layout, TIMEOUT, reading.last.value)
 
 
 @subject(every=10.0)
@@ -73,7 +44,7 @@ def program(reading: Reading, program_id: str) -> Program:
 
     settings = {**reading.source.connection, "default_api_timeout_ms": TIMEOUT * 1000}
     with Clients(settings.pop("bootstrap_servers"), settings) as clients:
-        topic = ProgramTopic(clients, program_id, {program_id + _ENDING})
+        topic = ProgramTopic(clients, program_id, {program_id + SUFFIX})
     try:
         return Program(topic.stores, topic.topics, topic.urls)
     except KeyError, TypeError, AttributeError:

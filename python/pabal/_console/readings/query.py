@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pabal._console.markup.record_views import FORMATS
+from pabal._console.readings.envelopes import CHANGES
 from pabal._keys.binary_numbers import typed_key
 from pabal._protocol.positions import bounds, position_in
 from pabal.tables._search.language import as_filter, parse
@@ -15,10 +16,6 @@ from pabal.tables._search.terms import paths_in
 __all__ = ["ORDERS", "Query"]
 
 ORDERS = {"": "Newest first", "oldest": "Oldest first", "live": "Follow live"}
-
-_OF_ENVELOPE = re.compile(
-    r"(schema|payload|before|after|source|transaction)(\..+)?|op|ts_[mun]s|__deleted"
-)
 
 
 class Query(NamedTuple):
@@ -32,6 +29,7 @@ class Query(NamedTuple):
     until: str = ""
     order: str = ""
     format: str = ""
+    changes: str = ""
     aborted: str = ""
     columns: str = ""
     rest: str = ""
@@ -59,16 +57,10 @@ class Query(NamedTuple):
         paths = paths_in(parse(self.condition)) if self.condition else []
         return list(map(".".join, paths))
 
-    @property
-    def unwraps(self) -> bool:
-        """Whether it shows the rows of change records: unless it names a part of their envelope."""
-        named = [*self.fields(), *self.filtered_fields()]
-        return not (self.format or any(map(_OF_ENVELOPE.fullmatch, named)))
-
     def options(self) -> dict[str, Any]:
         """Return the arguments of `Search` that differ from its defaults."""
-        if self.order not in ORDERS or self.format not in FORMATS:
-            raise ValueError("the address has an unknown order or format: press Search")
+        if self.order not in ORDERS or self.format not in FORMATS or self.changes not in CHANGES:
+            raise ValueError("the address has an unknown order, format or view: press Search")
         if not re.fullmatch(r"[\d\s,]*", self.partition):
             raise ValueError(f"invalid partitions {self.partition!r}: expected numbers like 0, 3")
         options = {

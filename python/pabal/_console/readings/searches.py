@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Generator
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -14,20 +14,18 @@ from pabal._console.markup.elements import Element
 from pabal._console.markup.record_columns import Fields, fields_of
 from pabal._console.markup.record_views import view_of
 from pabal._console.page_request import Screen
+from pabal._console.readings.envelopes import Lens
 from pabal._console.readings.extents import Extent, extent_of
 from pabal._console.readings.query import Query
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import Reading, progressive
 from pabal._protocol.records import Record
-from pabal._rows.unwrapping import Unwrapper
 from pabal.errors import PabalError
-from pabal.registry._client import RegistryError
-from pabal.tables._search.decoding import RecordDecoder, decoder_for
 from pabal.tables._search.merging import size_of
 from pabal.tables._search.report import Report
 from pabal.tables._search.topic_search import Search
 
-__all__ = ["Results", "Row", "Searches", "all_matches", "records_at", "results", "unwrapped"]
+__all__ = ["Results", "Row", "Searches", "all_matches", "records_at", "results"]
 
 PAGE_COUNT = 50
 
@@ -45,7 +43,7 @@ class Row(NamedTuple):
     value: Element
     fields: Fields
     problem: str
-    is_unwrapped: bool
+    is_rewritten: bool  # By the `Lens`.
     is_delete: bool
 
 
@@ -150,10 +148,10 @@ def all_matches(source: Source, shown: Results) -> tuple[list[Record], str]:
 def _new_search(
     source: Source, query: Query, limit: int | None = None, max_bytes: int | None = None
 ) -> Search:
+    lens = Lens(query.topic, source.registry, query.changes)
     return Search(
         topic=query.topic,
-        where=query.condition,
-        unwrap=query.unwraps and bool(query.filtered_fields()),
+        **(lens.search_options(query.condition) if query.condition or query.key else {}),
         limit=limit,
         max_bytes=max_bytes,
         registry=source.registry,
@@ -200,13 +198,12 @@ def _search(reading: Reading, query: Query, screen: Screen, extent: Extent) -> G
     room = {} if is_live else {"limit": PAGE_COUNT, "max_bytes": _PAGE_BYTES}
     running = _new_search(source, query, **room)
     search_id = int(real_time.since_1970() * 1e6)
-    decoder, wanted = decoder_for(query.topic, source.registry), query.fields()
-    unwrapper = Unwrapper(source.registry) if query.unwraps else None
+    lens, wanted = Lens(query.topic, source.registry, query.changes), query.fields()
     fresh: deque[Record] = deque(maxlen=PAGE_COUNT)
     rows: deque[Row] = deque()
 
     def so_far() -> Results:
-        rows.extend(_row(record, query, decoder, unwrapper, wanted) for record in fresh)
+        rows.extend(_row(record, query, lens, wanted) for record in fresh)
         fresh.clear()
         size = sum(size_of(row.record) for row in rows)
         while is_live and len(rows) > 1 and (len(rows) > PAGE_COUNT or size > _PAGE_BYTES):
@@ -239,30 +236,15 @@ def _search(reading: Reading, query: Query, screen: Screen, extent: Extent) -> G
     yield last
 
 
-def unwrapped(record: Record, unwrapper: Unwrapper | None, decoder: RecordDecoder | None) -> Record:
-    """Return the change record for an envelope, and otherwise the record itself."""
-    if unwrapper is None or record.value == b"null":  # That may be a text instead of a delete.
-        return record
-    with suppress(ValueError, OSError, RegistryError):  # The view of the record tells the problem.
-        if decoder:
-            decoder.decode(record, "value")  # It asks a registry that is down only once.
-        return unwrapper.record(record)
-    return record
-
-
-def _row(
-    record: Record,
-    query: Query,
-    decoder: RecordDecoder | None,
-    unwrapper: Unwrapper | None,
-    wanted: list[str],
-) -> Row:
-    shown = unwrapped(record, unwrapper, decoder)
+def _row(record: Record, query: Query, lens: Lens, wanted: list[str]) -> Row:
+    is_hex = query.format == "hex"  # It is about the bytes that are stored.
+    shown = record if is_hex else lens.shown(record)
+    is_rewritten = (shown.key, shown.value) != (record.key, record.value)
+    is_json = shown.value != record.value and query.format != "text"  # Whatever it was stored as.
+    key = view_of(shown, "key", "hex" if is_hex else "", lens.decoder)
+    value = view_of(shown, "value", "" if is_json else query.format, lens.decoder)
     null = "tombstone" if record.value is None else "deleted"
-    key = view_of(shown, "key", "hex" if query.format == "hex" else "", decoder)
-    value = view_of(shown, "value", query.format, decoder)
     with_others = not query.columns and query.format not in ("text", "json", "hex")
     fields = fields_of(value, wanted, with_others=with_others)
     lines = key.line(120), value.line(240, null=null)
-    is_unwrapped, is_delete = shown.value != record.value, value.data is None
-    return Row(record, *lines, fields, value.problem, is_unwrapped, is_delete)
+    return Row(record, *lines, fields, value.problem, is_rewritten, value.data is None)

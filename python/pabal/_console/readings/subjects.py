@@ -9,6 +9,7 @@ from pabal._base import real_time
 from pabal._console.readings.changes import Changes
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import Reading, subject
+from pabal._health.dead_letters import DeadLetters, read_dead_letters
 from pabal._health.disks import Disks, read_disks
 from pabal._health.groups import read_groups
 from pabal._health.lag import Groups
@@ -20,6 +21,7 @@ from pabal._protocol.descriptions import TopicPartition
 
 __all__ = [
     "cluster_time",
+    "dead_letters",
     "disks",
     "groups",
     "layout",
@@ -94,6 +96,15 @@ def transactions(reading: Reading) -> Transactions:
     """The open transactions."""
     clock = partial(cluster_time, reading.source)
     return read_transactions(reading.admin, reading.need(layout), _WAIT_SECONDS, clock=clock)
+
+
+@subject(every=5.0)
+def dead_letters(reading: Reading) -> DeadLetters:
+    """The dead letters that have not been sent back."""
+    known = reading.need(layout), reading.need(groups)
+    found = read_dead_letters(reading.admin, *known, _WAIT_SECONDS, reading.last.value)
+    reading.fetched_bytes = found.read_bytes
+    return found
 
 
 @subject(every=10.0)

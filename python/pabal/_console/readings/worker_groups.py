@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Generator
+import shlex
+from collections.abc import Callable, Collection, Generator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal._base import real_time
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import Reading, Subject
-from pabal._health.connectors import STANDALONE, open_connectors
+from pabal._health.connectors import STANDALONE, find_groups, open_connectors
 
 if TYPE_CHECKING:
     from pabal.connect import Connectors, ConnectorStatus
 
-__all__ = ["WorkerGroup", "connectors_of", "worker_group"]
+__all__ = ["WorkerGroup", "connectors_of", "sink_reading_as", "worker_group"]
+
+_OF_SINKS = "connect-"  # The group of a sink has this prefix, as in Kafka Connect.
 
 
 class WorkerGroup(NamedTuple):
@@ -27,6 +30,26 @@ class WorkerGroup(NamedTuple):
 def connectors_of(source: Source, group: str | None) -> Connectors:
     """Return a client, which creates no topic and joins no group."""
     return open_connectors(source.connection, group or STANDALONE, TIMEOUT)
+
+
+def sink_reading_as(
+    group: str, topics: Collection[str], statuses_of: Callable[[str], Mapping[str, ConnectorStatus]]
+) -> str | None:
+    """If a consumer group is a sink's, return a text that says how to change its offsets.
+
+    A sink overwrites the offsets of its group, and may keep its own in its target.
+    """
+    if not group.startswith(_OF_SINKS):
+        return None
+    name = group.removeprefix(_OF_SINKS)
+    for workers in find_groups(topics)[0]:
+        if (status := statuses_of(workers).get(name)) and status.type == "sink":
+            words = shlex.join([name, *([] if workers == STANDALONE else ["-g", workers])])
+            return (
+                f"the connector {name} manages the offsets of this group. To move them, run pabal "
+                f"connect stop {words}, then pabal connect offsets {words} with --reset or --set"
+            )
+    return None
 
 
 def _follow(reading: Reading, group: str, name: str | None) -> Generator[WorkerGroup]:

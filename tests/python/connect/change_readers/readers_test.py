@@ -164,13 +164,13 @@ def test_searches_waits_the_console_and_the_advice_see_the_same_rows(debezium):
 
     viewer = Viewer(cluster.console())
 
-    def cells(where):
-        page = address("topics", topic.name, "records", where=where)
+    def cells(where, **query):
+        page = address("topics", topic.name, "records", where=where, **query)
         tree = viewer.page(page, until=lambda tree: "Searching" not in text_of(tree))
         return sorted(tuple(row[3:5]) for row in rows_of(tree, "records"))
 
     assert cells("price > 150") == sorted((row.key, row["price"]) for row in dear)
-    assert [operation for _, operation in cells('payload.op == "r"')] == ["r"] * 6
+    assert [operation for _, operation in cells('op == "r"', changes="envelopes")] == ["r"] * 6
     page = address("topics", topic.name, "records", dear[0].partition, dear[0].offset)
     assert f'"{dear[0]["price"]}"' in text_of(viewer.page(page))
     assert "id" in str(advise(topic, order="id", rate=10, unwrap=True))

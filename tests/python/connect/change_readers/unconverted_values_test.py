@@ -7,7 +7,6 @@ from datetime import UTC, date, datetime, time
 import pytest
 
 import pabal
-from pabal._console.readings.query import Query
 from pabal._rows.decoding import UNAVAILABLE, decode
 
 MICROSECONDS = 1772359200123456
@@ -154,8 +153,3 @@ def test_a_joined_table_keeps_its_other_times_beside_microseconds():
     driver.send("orders", {"user": "ann"})
     assert driver.read("results") == [{"name": "Ann"}]
     assert driver.table("users")["ann"]["joined"] == datetime(1970, 1, 1, tzinfo=UTC)
-
-
-@pytest.mark.parametrize("field", ["transaction", "source"])
-def test_the_console_filters_envelopes_by_their_own_fields(field):
-    assert not Query("changes", where=f"{field} is null").unwraps
