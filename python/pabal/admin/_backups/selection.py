@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 
 from pabal import _core
 from pabal._base.arguments import GroupName, TopicName
+from pabal._client.dead_letters.topics import with_letters
 
 Patterns = TopicName | GroupName | Iterable[TopicName | GroupName] | None
 
@@ -26,8 +27,10 @@ class Selection:
         self.excludes = bool(exclude)
 
     def names_topic(self, name: str) -> bool:
-        """Return whether the patterns select a topic."""
-        return _matches(self._topics, name) and not _matches(self._exclude, name)
+        """Return whether the patterns select a topic. Receipts go with their dead letters."""
+        names = with_letters(name)
+        is_excluded = any(_matches(self._exclude, one) for one in names)
+        return any(_matches(self._topics, one) for one in names) and not is_excluded
 
     def has_topic(self, name: str) -> bool:
         """Return the same, but add the schemas, without which records may be unreadable."""
