@@ -312,6 +312,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
+    from pabal._host import exit_status
     from pabal._host.crashes import keep_standard_error
     from pabal._testing.fault_search import FaultSearch
     from pabal._testing.forgotten_awaits import ForgottenAwaits
@@ -320,6 +321,7 @@ def pytest_configure(config: pytest.Config) -> None:
     from pabal._testing.sharing import SharedClusters
 
     keep_standard_error()  # Pytest does not capture during this hook.
+    exit_status.keep()
     if _LikeKafkaFlag.give_back_paths(config.option):
         config.args = config.option.file_or_dir
         config.args_source = config.ArgsSource.ARGS

@@ -27,6 +27,7 @@ from typing import Any, TypeVar
 from pabal import _core
 from pabal._base.loaded import loaded
 from pabal._base.real_time import monotonic, time_until
+from pabal._host import exit_status
 from pabal._host.signals import handled_by
 
 __all__ = [
@@ -64,6 +65,7 @@ class Stage(IntEnum):
     PRODUCERS = auto()
     ADMINS = auto()
     CLUSTERS = auto()
+    STATUS = auto()  # The earlier steps may have lost records.
 
 
 def limit_after(error: BaseException | None) -> float:
@@ -254,6 +256,8 @@ class _Exit:
 
     def _end_worker(self) -> None:
         """Python waits for the worker's other threads only after this, and they may use clients."""
+        from multiprocessing import util
+
         error = sys.exc_info()[1]
 
         def others() -> list[threading.Thread]:
@@ -264,6 +268,8 @@ class _Exit:
             while threads := others():
                 threads[0].join()
             self._run(Stage, error)
+            if exit_status.has_failed():  # The worker skips the C library's exit handlers, too.
+                util.Finalize(None, os._exit, [1], exitpriority=-sys.maxsize)
 
         if self._is_ending_worker:
             return

@@ -1,5 +1,6 @@
 """Ends the clients of a local cluster while its brokers still serve them."""
 
+import inspect
 from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
 from typing import Any
@@ -9,7 +10,7 @@ from pabal._base.real_time import monotonic, time_until
 from pabal._host import ending
 from pabal.cluster._broker import Broker
 
-__all__ = ["close_clients", "open_producers", "patience"]
+__all__ = ["close_clients", "open_producers", "patience", "refuse_calls"]
 
 _KEPT_SECONDS = 30.0  # If all brokers run, and their records outlast them.
 # Looked up instead of imported, which would slow the end of a cluster without such clients.
@@ -48,7 +49,9 @@ def close_clients(clients: Collection[Any], brokers: Sequence[Broker], limit: fl
     def close(client: Any) -> None:
         left = min(time_until(deadline), ending.LONGEST)
         with ending.noted_in(None, f"closing {client!r} with its cluster"):
-            if isinstance(client, loaded(_ADMIN, "Admin", ())):
+            if client in producers:
+                loaded(_PRODUCER, "close_unattended")(client, left)
+            elif isinstance(client, loaded(_ADMIN, "Admin", ())):
                 client.close()
             else:
                 client.close(left)
@@ -61,6 +64,17 @@ def close_clients(clients: Collection[Any], brokers: Sequence[Broker], limit: fl
         for client in set(clients).difference(producers):
             stack.callback(close, client)
         flush(monotonic())  # Their records must not linger while a consumer waits.
+
+
+def refuse_calls(client: object, reason: str) -> None:
+    """Let the methods of a closed client raise this reason, instead of saying that it is closed."""
+
+    def refuse(*_arguments: object, **_options: object) -> None:
+        raise RuntimeError(reason)
+
+    for name, _ in inspect.getmembers(type(client), inspect.isfunction):
+        if not name.startswith("_") and name != "close":
+            vars(client)[name] = refuse
 
 
 def _is_among(brokers: Sequence[Broker]) -> Callable[[str], bool]:

@@ -16,6 +16,7 @@ from pabal._base.local_clusters import dead_addresses, open_clusters, start_watc
 from pabal._base.real_time import time_until
 from pabal._client import requests
 from pabal._client.requests import Client
+from pabal._client.requests.patience import with_frozen_last
 from pabal._host import ending, watchdog
 from pabal._host.crashes import report_crashes
 from pabal._host.script_imports import call_after_import, is_importing_script
@@ -195,6 +196,8 @@ class LocalBackend(Backend):
         dead_addresses.update(dict.fromkeys(addresses, _STAND_IN))
         self._clients.update(_closing.open_producers(self.brokers))
         self.close()
+        for client in list(self._clients):
+            _closing.refuse_calls(client, _STAND_IN)
 
     def _warn_of_few_descriptors(self) -> None:
         if self._isolation == "thread":
@@ -336,7 +339,10 @@ class LocalBackend(Backend):
         self, config: Mapping[str, object], user: str | None = None, listener: str | None = None
     ) -> dict[str, Any]:
         self._check_stand_in()
-        return self.logins.arguments(user, config, listener)
+        arguments = self.logins.arguments(user, config, listener)
+        if paused := [broker for broker in self.brokers if broker.is_paused]:
+            return with_frozen_last(arguments, lambda one: any(b._is_among(one) for b in paused))
+        return arguments
 
     def await_new_topic(self, name: str, topic_id: str) -> None:
         self.created_topics.add(name)

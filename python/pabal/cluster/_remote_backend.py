@@ -17,6 +17,7 @@ from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_
 from pabal._client.client_security import broker_settings, with_defaults
 from pabal._client.producing.producer import Producer
 from pabal._client.read_only import check_may_change
+from pabal._client.requests.patience import with_frozen_last
 from pabal._client.requests.remote_cluster import RemoteCluster
 from pabal._protocol.descriptions import BrokerNode
 from pabal.admin._admin import Admin, client_of
@@ -125,7 +126,7 @@ class RemoteBackend(Backend):
             )
         if user is not None:
             config = with_defaults(config, self._login_of(text(user, "user")))
-        return with_defaults(config, self._arguments)
+        return with_frozen_last(with_defaults(config, self._arguments), self.admin().is_unlisted)
 
     def _login_of(self, user: str) -> dict[str, str]:
         if user not in self.passwords:

@@ -67,7 +67,7 @@ if __name__ == "__main__":
     shop.run(cluster, until="end")
     print(*cluster.topic("uses").read().values)
 """
-MISUSES = ["attribute", "variable", "cluster", "method", "topic"]
+MISUSES = ["attribute", "variable", "cluster", "method", "topic", "producer"]
 
 
 def output_of(folder, script, *arguments):

@@ -51,6 +51,52 @@ consumer = Consumer(cluster, "orders", group="tills", on_revoked=last_word)
 for order in consumer.read():
     producer.send("bills", order.value)
 """
+REFUSED = """
+import asyncio, atexit, contextlib, multiprocessing, sys, threading, pabal
+
+unwritten = open("report", "w")
+atexit.register(unwritten.write, "done")
+caught = contextlib.suppress(pabal.errors.KafkaError)
+
+def connect():
+    return pabal.Producer(sys.argv[1])
+
+def send(producer):
+    return producer.send("notes", "x" * 2000)
+
+def own_cluster():
+    cluster = pabal.Cluster()
+    cluster.create_topic("notes", config={"max.message.bytes": 1000})
+    return cluster
+
+async def send_in_task():
+    global kept
+    await (kept := pabal.aio.Producer(sys.argv[1])).send("notes", "x" * 2000)
+"""
+# Each ending, and whether the error of its send reaches the script.
+REFUSALS = {
+    "open": ("send(producer := connect())", False),
+    "collected": ("send(connect())", False),
+    "collected late": ("send(p := connect())\nwhile p.outstanding: pass\ndel p", False),
+    "thread": ("threading.Thread(target=send, args=[producer := connect()]).start()", False),
+    "task": ("asyncio.run(send_in_task())", False),
+    "exit": ("with connect() as producer: send(producer); sys.exit(0)", False),
+    "cluster": ("with own_cluster() as cluster: send(producer := cluster.producer())", False),
+    "worker": (
+        "worker = multiprocessing.get_context('fork').Process(target=lambda: send(connect()))\n"
+        "worker.start(); worker.join(); sys.exit(worker.exitcode)",
+        False,
+    ),
+    "result": ("with caught: send(producer := connect()).result()", True),
+    "result of collected": ("with caught: send(connect()).result()", True),
+    "callback": ("send(producer := connect()).add_done_callback(lambda f: f.exception())", True),
+    "flush": ("with caught: send(producer := connect()); producer.flush()", True),
+    "close": ("with caught, connect() as producer: send(producer)", True),
+    "in cluster": (
+        "with own_cluster() as c, caught: send(p := c.producer()).result()",
+        True,
+    ),
+}
 
 
 @pytest.fixture(scope="module")
@@ -78,6 +124,25 @@ def test_a_record_that_cannot_be_delivered_is_reported(cluster, tmp_path, way):
     code = f"{START}from pabal._host import ending; ending.LONGEST = 0.1\n{ENDINGS[way]}"
     with cluster.fail("Produce", error="NotEnoughReplicas"):
         assert "1 record to lost" in stderr_of(tmp_path, code, cluster.bootstrap_servers, "lost")
+
+
+@pytest.mark.parametrize("way", REFUSALS)
+def test_a_script_fails_if_the_error_of_a_send_has_never_reached_it(cluster, tmp_path, way):
+    cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
+    ending, is_reached = REFUSALS[way]
+    command = [sys.executable, "-c", REFUSED + ending, cluster.bootstrap_servers]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60, check=False)
+    assert done.returncode == (0 if is_reached else 1), done.stderr
+    assert (b"exiting with status 1: 1 record was not delivered" in done.stderr) != is_reached
+    assert (tmp_path / "report").read_text() == "done"
+
+
+def test_the_status_of_pytest_stays_that_of_its_tests(cluster, tmp_path):
+    cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
+    send = f"pabal.Producer({cluster.bootstrap_servers!r}).send('notes', 'x' * 2000)"
+    (tmp_path / "test_it.py").write_text(f"import pabal\ndef test_it(): {send}")
+    command = [sys.executable, "-m", "pytest"]
+    subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60, check=True)
 
 
 def test_clients_end_before_their_cluster_and_consumers_before_producers(tmp_path):

@@ -275,7 +275,7 @@ class Producer(AsyncClient[blocking_producer.Producer]):
         if kind is None:
             await self.close()
             return
-        with ending.noted_in(error, "closing the producer"):
+        with self._steps.closing_after(error):
             await self.close(self._steps.limit_after(error))
 
 

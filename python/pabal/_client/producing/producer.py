@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import _thread
+import os
 import threading
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context
 from datetime import datetime
 from functools import partial
@@ -27,6 +28,7 @@ from pabal._client.client_security import ClientSecurity
 from pabal._client.following import ProducerFollower
 from pabal._client.interruptions import keeping_ctrl_c
 from pabal._client.metrics import Meter
+from pabal._client.producing import unreported
 from pabal._client.producing.callbacks import CallbackThread
 from pabal._client.producing.partitioners import check_partitioner, key_partitioner, serialized_keys
 from pabal._client.producing.transactions import Transactions, TransactionState
@@ -162,6 +164,7 @@ class Producer(Connected):
         self._closed = False
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
+        self._has_new_error = False  # The last flush raised an error that no future had raised.
         check_may_change(given, "a producer")
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
@@ -176,6 +179,10 @@ class Producer(Connected):
         self._meter = Meter(self._core.outages)
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
+        self._if_collected = weakref.finalize(
+            self, unreported.watch, self._core.thread_sends(), os.getpid()
+        )
+        self._if_collected.atexit = False
         _open_producers.add(self)
         ending.register(self, ending.Stage.FLUSH, Producer._flush_at_exit)
         ending.register(self, ending.Stage.PRODUCERS, Producer._close_at_exit)
@@ -599,10 +606,16 @@ class Producer(Connected):
         self._core.outages.warn()
         own_error = self._core.thread_sends().take_error()
         if failures or own_error:
+            self._has_new_error = own_error is not None or self._has_other_senders()
             self._core.excuse_failures()
         raise_failures(failures)
         if own_error is not None:  # The flush of another thread has taken these failures.
             raise own_error
+
+    def _has_other_senders(self) -> bool:
+        """Whether other threads or an event loop have sent. Only they know of their errors."""
+        counts = self._core.counts()
+        return len(self._core.thread_sends()) < counts["records"] + counts["failed_records"]
 
     def _flushed(self, limit: float | None) -> Sequence[tuple[str, int, int, str, int]]:
         """Wait for all deliveries, and return those that failed."""
@@ -681,6 +694,7 @@ class Producer(Connected):
 
     def _end(self) -> None:
         self._closed = True
+        self._if_collected.detach()
         _open_producers.discard(self)
         ending.unregister(self)
         self._security.close()
@@ -699,8 +713,27 @@ class Producer(Connected):
         if kind is None:
             self.close()
             return
-        with ending.noted_in(error, "closing the producer"):
+        with self._closing_after(error):
             self.close(self._limit_after(error))
+
+    @contextmanager
+    def _closing_after(self, error: BaseException | None) -> Iterator[None]:
+        """Close within this when an exception ends a ``with`` block. `sys.exit` shows no notes."""
+        watch = self._unattended() if isinstance(error, SystemExit) else nullcontext()
+        with ending.noted_in(error, "closing the producer"), watch:
+            yield
+
+    @contextmanager
+    def _unattended(self) -> Iterator[None]:
+        """Flush within this if the program cannot get the error. Its exit status then tells."""
+        knows_of_delay, self._has_new_error = self._is_overdue, False
+        try:
+            yield
+        except Exception as error:
+            is_new = not knows_of_delay if isinstance(error, TimeoutError) else self._has_new_error
+            if is_new and self._transactional_id is None:  # Otherwise only a commit counts.
+                unreported.note(error)
+            raise
 
     def _limit_after(self, error: BaseException | None) -> float | None:
         """How long the clean-up of a ``with`` block may take after this error."""
@@ -710,13 +743,14 @@ class Producer(Connected):
 
     def _flush_at_exit(self, _error: BaseException | None) -> None:
         if self._transactional_id is None:
-            with suppress(TimeoutError):  # Closing reports these records.
+            with suppress(TimeoutError), self._unattended():  # Closing reports these records.
                 # In a context of its own, because no program is left to handle a failure.
                 Context().run(self.flush, ending.time_left())
 
     def _close_at_exit(self, _error: BaseException | None) -> None:
         try:
-            self._settle(0.0 if self._is_overdue else ending.time_left())
+            with self._unattended():
+                self._settle(0.0 if self._is_overdue else ending.time_left())
         except (TimeoutError, KeyboardInterrupt, SystemExit):
             raise _lost_at_exit(self._core) from None
         finally:
@@ -775,6 +809,7 @@ class ProducerSteps:
         self.is_transactional = producer._transactional_id is not None
         self.choose_partition = None if producer._partitioner is None else producer._chosen
         self.limit_after = producer._limit_after
+        self.closing_after = producer._closing_after
         self.settle = producer._settle
         self.end = producer._end
 
@@ -782,6 +817,12 @@ class ProducerSteps:
 def core_of(producer: Producer) -> _core.Producer:
     """Return the native part of a producer, on which other parts of pabal build."""
     return producer._core
+
+
+def close_unattended(producer: Producer, timeout: float) -> None:
+    """Close a producer for a program that has not asked for that, and will not get the error."""
+    with producer._unattended():
+        producer.close(timeout)
 
 
 def partitions_of(
@@ -892,7 +933,7 @@ def producers_of(is_cluster: Callable[[str], bool]) -> list[Producer]:
 
 
 def await_deliveries(is_cluster: Callable[[str], bool], deadline: float) -> None:
-    """Flush all producers of a cluster, also collected ones, but leave them their errors."""
+    """Flush a cluster's producers and all that were collected, but leave them their errors."""
     cores = [one._core for one in producers_of(is_cluster) if one._transactional_id is None]
     cores += list(_unclosed)
     marks = {}

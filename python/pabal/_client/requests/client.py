@@ -133,6 +133,10 @@ class Client:
         has_others = len(self.addresses) > 1 or "," in self.servers
         return has_others and self.silent is None and not self.is_unattended
 
+    def is_unlisted(self, address: str) -> bool:
+        """Return whether the last metadata has no broker at this ``host:port``."""
+        return address not in {f"{host}:{port}" for host, port in self.addresses.copy().values()}
+
     def within(self, seconds: float | None = None) -> Client:
         """Return a view whose requests together end within ``seconds``, by default `left`."""
         view = self._view()

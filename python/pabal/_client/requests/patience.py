@@ -5,9 +5,12 @@ So where there are others, an attempt that can be repeated is brief, and the nex
 broker up again.
 """
 
+from collections.abc import Callable
+from typing import Any
+
 from pabal._base.real_time import monotonic
 
-__all__ = ["BRIEF_SECONDS", "Attempt"]
+__all__ = ["BRIEF_SECONDS", "Attempt", "with_frozen_last"]
 
 BRIEF_SECONDS = 2.0
 _SHORTEST_REST_SECONDS = 0.5  # With less time, the next attempt would blame a healthy broker.
@@ -33,3 +36,16 @@ class Attempt:
         is_silence = isinstance(error, errors.RequestTimedOutError | errors.BrokerNotAvailableError)
         # Among several addresses, a silent one gets only half of the time.
         return self._is_brief and is_silence and monotonic() - self._began > self.seconds / 3
+
+
+def with_frozen_last(arguments: dict[str, Any], is_frozen: Callable[[str], bool]) -> dict[str, Any]:
+    """Reorder a new client's bootstrap servers, since it would wait ten seconds for a frozen one.
+
+    Examples
+    --------
+    >>> with_frozen_last({"bootstrap_servers": "a:1,b:2"}, "a:1".__eq__)
+    {'bootstrap_servers': 'b:2,a:1'}
+    """
+    if not isinstance(servers := arguments["bootstrap_servers"], str) or "://" in servers:
+        return arguments
+    return arguments | {"bootstrap_servers": ",".join(sorted(servers.split(","), key=is_frozen))}

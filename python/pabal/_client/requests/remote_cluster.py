@@ -8,6 +8,7 @@ from typing import Any
 
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address, located
 from pabal._client.requests.client import Client
+from pabal._client.requests.patience import with_frozen_last
 
 __all__ = ["RemoteCluster"]
 
@@ -29,4 +30,4 @@ class RemoteCluster:
 
     def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]:
         """Return the arguments of a producer or consumer with these further settings."""
-        return {**self._arguments, **config}
+        return with_frozen_last({**self._arguments, **config}, self._client.is_unlisted)

@@ -1,0 +1,57 @@
+"""Fails a program at its exit if the error of a send has never reached it.
+
+An error reaches the program through the record's future, or through `flush` or `close`.
+"""
+
+import os
+from collections import deque
+
+from pabal import _core
+from pabal._host import ending, exit_status
+
+__all__ = ["note", "watch"]
+
+# Of producers that were garbage collected. The program may still ask their futures.
+_MOST_WATCHED = 16
+
+
+class _Unreported:
+    """The first error of one process that could not be raised, and the sends that may add one."""
+
+    def __init__(self) -> None:
+        self.reason = ""
+        self.watched: deque[_core.Sends] = deque()
+
+    def judge_oldest(self) -> None:
+        if error := self.watched.popleft().take_error():
+            self.reason = self.reason or str(error)
+
+    def set_status(self, uncaught: BaseException | None) -> None:
+        while self.watched:
+            self.judge_oldest()
+        if self.reason and uncaught is None:
+            exit_status.fail(self.reason)
+
+
+_by_process: dict[int, _Unreported] = {}  # The child of a fork must leave its parent's alone.
+
+
+def note(error: BaseException) -> None:
+    """Note an error of sends that the program will not get."""
+    own = _of_this_process()
+    own.reason = own.reason or str(error)
+
+
+def watch(sends: _core.Sends, process: int) -> None:
+    """Keep the sends of a producer that was garbage collected, and that this process had made."""
+    if process == os.getpid() and len(sends):
+        own = _of_this_process()
+        own.watched.append(sends)
+        while len(own.watched) > _MOST_WATCHED and own.watched[0].wait(0):
+            own.judge_oldest()
+
+
+def _of_this_process() -> _Unreported:
+    own = _by_process.setdefault(os.getpid(), _Unreported())
+    ending.register(own, ending.Stage.STATUS, _Unreported.set_status)
+    return own
