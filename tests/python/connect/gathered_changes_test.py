@@ -33,7 +33,7 @@ STATEMENTS = [
 def started(postgres: Postgres, name: str, kind: type[PostgresSource] = PostgresSource) -> Reader:
     with postgres.connect(name) as database:
         database.execute(TABLES)
-    reader = Reader(kind(postgres.dsn(name)), name)
+    reader = Reader(kind(postgres.dsn(name), outbox_pattern="outbox"), name)
     reader.read()
     return reader
 

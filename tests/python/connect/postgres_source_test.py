@@ -11,7 +11,10 @@ import pytest
 
 import pabal
 from pabal._base.real_time import is_true_by, monotonic
-from pabal.connect import ConfigError, PostgresSource
+from pabal.connect import ConfigError, ConnectorFailed, PostgresSource
+from pabal.connect._config.definition import define
+from pabal.connect._config.secrets import Secrets
+from pabal.connect._hosting import Hosting
 from pabal.connect._sources.postgres import snapshot
 from pabal.schemas import AvroDeserializer
 from python.connect.databases import PASSWORD, Postgres
@@ -138,7 +141,40 @@ def test_partitions_share_the_topic_of_their_table(database: Any, reader: Reader
     assert {record.topic for record in records} == {f"{reader.name}.public.t"}
 
 
+def test_a_source_has_no_outbox_unless_one_is_named(database: Any, reader: Reader) -> None:
+    reader.read()
+    database.execute("select pg_logical_emit_message(true, 'payouts', 'forged')")
+    database.execute("delete from orders")
+    assert summary(reader.read()) == [("delete", 1)]
+    assert not reader.status["problems"]
+
+
+@pytest.mark.parametrize(("pattern", "sent"), [("mail", ["mail"]), (None, [])])
+def test_a_source_of_format_9_waits_at_a_message(
+    database: Any, reader: Reader, pattern: str | None, sent: list[str]
+) -> None:
+    reader.read()
+    del reader.offset["had_outbox"]
+    with database.transaction():
+        database.execute("insert into orders values (2, 'jam')")
+        database.execute("select pg_logical_emit_message(true, 'mail', 'hello')")
+        database.execute("insert into orders values (3, 'oil')")
+    with pabal.Cluster() as cluster, cluster.worker() as worker:
+        config = {"class": "postgres", "dsn": reader.source.dsn}
+        Hosting(worker).store(define(reader.name, config, {}, Secrets()), target="STOPPED")
+        worker.set_offsets(reader.name, [{"partition": {}, "offset": reader.offset}])
+        worker.resume(reader.name)
+        with pytest.raises(ConnectorFailed, match=r"message for 'mail'.*set outbox_pattern"):
+            worker.wait_until_caught_up()
+        worker.create(reader.name, config | {"outbox_pattern": pattern})
+        worker.wait_until_caught_up()
+        assert [topic for topic in cluster.topics() if topic == "mail"] == sent
+        rows = cluster.topic(f"{reader.name}.public.orders").read().values
+        assert [row["id"] for row in rows] == [2, 3]
+
+
 def test_committed_messages_are_an_outbox(database: Any, reader: Reader) -> None:
+    reader.source.outbox_pattern = "mail"
     reader.read()
     emit = "select pg_logical_emit_message(%s, %s, %s::text)"
     with database.transaction(force_rollback=True):

@@ -55,6 +55,7 @@ _INVALIDATIONS = {
     "wal_level_insufficient": "because the wal_level of the primary was not logical",
 }
 _QUIET_WAIT = 3.0  # Seconds that the server may take before the status says what for.
+_NO_OUTBOX_NAMED = "(?!)"  # It matches nothing, but differs from a user's None.
 _ROW_CHANGES = {pgoutput.INSERT, pgoutput.UPDATE, pgoutput.DELETE}
 
 
@@ -91,9 +92,9 @@ class PostgresSource(LogSource):
         Whether to create the publication and add tables to it, which only their owner may do.
     snapshot_connections : int
         The most connections that copy one large table.
-    outbox_pattern : str
+    outbox_pattern : str or None
         The prefixes of ``pg_logical_emit_message`` that become records of the topic of that name.
-        By default all, except for the names of internal topics.
+        Every role may call that function. The default matches no prefix, and so does None or "".
 
     Examples
     --------
@@ -105,7 +106,7 @@ class PostgresSource(LogSource):
     publication: str | None = None
     alter_publication: bool = True
     snapshot_connections: int = 4
-    outbox_pattern: str = "(?!_|connect-).+"
+    outbox_pattern: str | None = _NO_OUTBOX_NAMED
 
     def __post_init__(self) -> None:
         require("psycopg", "psycopg[binary]")
@@ -118,6 +119,8 @@ class PostgresSource(LogSource):
         self._resources = ExitStack()
         self._stream: Stream | None = None
         self._slot_asked_at = math.inf  # While a slot is being created.
+        self._had_outbox = False  # See `_wait_for_outbox`.
+        self._held_message: str | None = None  # Its prefix.
         self._last_seen: dict[TableId, Table] = {}
         self._was_sent: dict[TableId, bool] = {}  # Of the unlogged tables, before this start.
 
@@ -186,7 +189,17 @@ class PostgresSource(LogSource):
         if real_time.monotonic() > self._slot_asked_at + _QUIET_WAIT:
             writer = self._catalog.oldest_writer() or "the creation of a replication slot"
             facts["waiting_for"] = f"{writer}, to take a snapshot"
-        return self._status(facts | {"warning": "; ".join(warnings)})
+        status = self._status(facts | {"warning": "; ".join(warnings)})
+        if self._held_message is not None:
+            status["problems"] = {
+                "its outbox": f"it has met a logical message for {self._held_message!r}, which it "
+                "no longer sends by default: set outbox_pattern to the topics that every role of "
+                'the database may write to, or to None ("" in a file)'
+            }
+        return status
+
+    def has_reached(self, end: str) -> bool:
+        return self._held_message is not None or super().has_reached(end)
 
     def _read_gathered(self, offset: LogOffset | None) -> Items:
         # A subclass with its own `read` expects single records.
@@ -390,6 +403,7 @@ class PostgresSource(LogSource):
             "time": None,
             "row": 0,
             "record": 0,
+            "had_outbox": self._had_outbox,
         }
 
     def _resume(self, offset: LogOffset) -> LogOffset:
@@ -403,6 +417,9 @@ class PostgresSource(LogSource):
                 f"the offset belongs to database system {offset['system']}, but this is "
                 f"{self._system}: correct the dsn, or {RESNAPSHOT}"
             )
+        # Up to format 9, a source had an outbox by default, and its offsets lack this field.
+        had_outbox = offset.get("had_outbox", "system" in offset)
+        self._had_outbox = had_outbox and self.outbox_pattern == _NO_OUTBOX_NAMED
         if "ts_usec" in offset:  # Debezium wrote it.
             if offset.get("snapshot") and not offset.get("last_snapshot_record"):
                 return {}
@@ -410,7 +427,7 @@ class PostgresSource(LogSource):
         self._intact_slot()
         if not self._has_publication():
             raise LogLost(f"publication {self._publication} was dropped")
-        offset = self._offset_at(offset["lsn"]) | offset
+        offset = self._offset_at(offset["lsn"]) | offset | {"had_outbox": self._had_outbox}
         end = parse_lsn(self._log_end())
         if offset["commit"] > end or (offset["time"] and offset["commit"] == end):
             raise _diverged(offset)
@@ -542,7 +559,9 @@ class PostgresSource(LogSource):
                 described = oid
             elif kind == pgoutput.MESSAGE and transaction:
                 prefix, content = pgoutput.logical_message(message)
-                if prefix and re.fullmatch(self.outbox_pattern, prefix):
+                if self._had_outbox and row >= offset["row"]:
+                    yield from self._wait_for_outbox(stream, prefix)
+                if prefix and re.fullmatch(self.outbox_pattern or "", prefix):
                     topic, record = self._outbox(prefix, content, transaction)
                     yield from self._records(row, topic, [record])
                 row += 1
@@ -550,6 +569,21 @@ class PostgresSource(LogSource):
                 described = 0
                 for oid in pgoutput.truncated(message):
                     self._mark_stale(oid, "was truncated")
+
+    def _wait_for_outbox(self, stream: Stream, prefix: str) -> Items:
+        """Stay before a message until the source is started with an ``outbox_pattern``.
+
+        A source that had the default outbox may rely on it, so it must neither send nor skip one.
+        """
+        yield from self._flush()
+        self._held_message = prefix
+        try:
+            while True:
+                yield None
+                stream.acknowledge()
+                self.context.stopping.wait(0.1)
+        finally:
+            self._held_message = None
 
     def _complete(
         self, oid: int, table: Table, before: Row, after: Row, unchanged: list[int]
