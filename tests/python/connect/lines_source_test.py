@@ -31,11 +31,36 @@ def test_a_line_is_sent_once_when_it_is_complete(path: Path) -> None:
 
 
 @pytest.mark.parametrize("new", [b"a", b"a longer line"])
-def test_a_rewritten_file_is_read_from_its_start(path: Path, new: bytes) -> None:
+def test_a_file_that_is_rewritten_after_its_end_is_read_from_its_start(
+    path: Path, new: bytes
+) -> None:
+    path.write_bytes(b"first\n")
+    items = Reader(LinesSource(path, "visits")).instance().read(None)
+    assert (next(items).values, next(items)) == ([b"first"], None)
+    path.write_bytes(new + b"\n")
+    assert (next(items).offset, next(items).values) == ({"position": 0}, [new])
+    items.close()
+
+
+@pytest.mark.parametrize("name", ["access.log.1.gz", "access.2026-01-31.log", "access.log.1"])
+def test_a_source_waits_for_an_unfinished_file_that_it_cannot_find_or_read(
+    path: Path, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_):
+        raise PermissionError
+
     reader = Reader(LinesSource(path, "visits"))
-    for line in (b"first", new):
-        path.write_bytes(line + b"\n")
-        assert lines(reader) == [line]
+    path.write_bytes(b"a\n")
+    assert lines(reader) == [b"a"]
+    (old := path.with_name(name)).write_bytes(b"a\nb\n")
+    path.write_bytes(b"c\n")
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "open", refuse)  # Root could read any file.
+        assert lines(reader) == []
+    assert "after byte 2, cannot be found or read" in reader.status["problems"][str(path)]
+    old.rename(path.with_name("access.log.1"))
+    assert lines(reader) == [b"b", b"c"]
+    assert "problems" not in reader.status
 
 
 def test_a_rotated_file_is_read_to_its_end_first(path: Path) -> None:
@@ -90,6 +115,15 @@ def test_the_rest_of_a_truncated_file_is_read_from_its_copy(path: Path) -> None:
     next(items := Reader(LinesSource(path, "visits")).items())
     write_beside(path, {".1": b"a\nb\n", "": b"c\n"})
     assert rest_of(items) == [b"b", b"c"]
+
+
+def test_a_rotated_file_waits_at_a_line_in_another_encoding(path: Path) -> None:
+    reader = Reader(LinesSource(path, "visits", encoding="cp1252"))
+    path.write_bytes(b"a\n")
+    assert lines(reader) == [b"a"]
+    write_beside(path, {".1": b"a\n\x81\nb\n", "": b"c\n"})
+    assert lines(reader) == []
+    assert "line 2" in reader.status["problems"][str(path)]
 
 
 def test_an_older_file_with_the_same_header_is_not_sent(path: Path) -> None:

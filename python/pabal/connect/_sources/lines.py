@@ -20,6 +20,7 @@ from pabal._base import real_time
 from pabal._base.plurals import counted
 from pabal.connect._api import ConfigError, Part, SourceBatch, SourceItem
 from pabal.connect._config.kafka_config import KafkaConnectConfig
+from pabal.connect._source_items import Offset
 from pabal.connect._sources.polling import PollingSource
 from pabal.connect._sources.rotations import rotated_since
 from pabal.tables._files.text_lines import LineReader, Place, WrongEncoding, check_encoding
@@ -39,7 +40,7 @@ class LinesSource(PollingSource[FileOffset]):
     ----------
     path : path
         The file. After it was rotated or truncated, the source finishes the old one, and reads the
-        new one from its start.
+        new one from its start. If it cannot find the old one, it waits under ``problems``.
     topic : str
         The topic to which the lines are sent.
     max_line_bytes : int
@@ -79,6 +80,7 @@ class LinesSource(PollingSource[FileOffset]):
         self._read_mtime = 0.0  # Of the file that has given the last lines.
         self._problem = ""
         self._is_awaited = self._is_holding_back = False
+        self._is_at_end = False  # The last look at the file has found no further line.
 
     @classmethod
     def from_kafka_connect(cls, config: KafkaConnectConfig) -> dict[str, object]:
@@ -115,15 +117,20 @@ class LinesSource(PollingSource[FileOffset]):
         position = offset.get("position") if isinstance(offset, dict) else None
         if not isinstance(position, int) or position < 0:
             raise ConfigError(f'invalid offset {offset!r}: expected e.g. {{"position": 0}}')
-        is_replaced = False
+        is_replaced = self._is_at_end = False
         while True:
             self._stat()
             try:
                 with open(self.path, "rb") as file:
                     if is_replaced or not _has_offset(file, offset):
-                        yield from self._finish_rotated(offset)
+                        now = real_time.monotonic()
+                        if not (yield from self._finish_rotated(offset)):
+                            self._problem, self._complete_at = self._missing(offset), now
+                            is_replaced = False  # The old file may be put back in its place.
+                            yield None
+                            continue
                         self.context.log.warning(_NEW_FILE, self.path)
-                        offset = {"position": 0}
+                        yield Offset(offset := {"position": 0})
                     offset = yield from self._follow(file, offset)
             except ValueError as error:
                 raise ConfigError(f"{self.path}: {error}") from None
@@ -135,8 +142,11 @@ class LinesSource(PollingSource[FileOffset]):
             raise ConfigError(f"{self.path} is not a regular file")
         return facts
 
-    def _finish_rotated(self, offset: FileOffset) -> Iterator[SourceItem[FileOffset]]:
-        """Yield the rest of the rotated file that has this offset, and the later ones."""
+    def _finish_rotated(self, offset: FileOffset) -> Generator[SourceItem[FileOffset], None, bool]:
+        """Yield the rest of the rotated file that has this offset, and the later ones.
+
+        Return whether the source has seen the end of that file.
+        """
 
         def is_unfinished(file: BufferedReader) -> bool:
             # An older file may begin with the same header.
@@ -147,6 +157,14 @@ class LinesSource(PollingSource[FileOffset]):
             for file in files:
                 yield from self._follow(file, offset, has_ended=file is not files[-1])
                 offset = {"position": 0}
+        return bool(files) or self._is_at_end
+
+    def _missing(self, offset: FileOffset) -> str:
+        return (
+            f"it is a new file, and the old one, which may have lines after byte "
+            f"{offset['position']}, cannot be found or read. Put that beside it as {self.path}.1, "
+            "unpacked. To go on without these lines, reset the source's offsets"
+        )
 
     def _follow(
         self, file: BufferedReader, offset: FileOffset, *, has_ended: bool = False
@@ -169,6 +187,7 @@ class LinesSource(PollingSource[FileOffset]):
             except WrongEncoding as error:
                 self._problem = self._problem or self._described(error, file, position)
                 lines, end, has_rest = [], position, False
+            self._is_at_end = not lines and not self._problem
             is_overdue = self._is_awaited or age > _WARNING_SECONDS
             self._is_holding_back = has_rest and not lines and settle is None and is_overdue
             if lines:
@@ -176,7 +195,7 @@ class LinesSource(PollingSource[FileOffset]):
                 yield SourceBatch(self.topic, lines, offset=offset)
                 # A writer that never rests may always have such a line.
                 self._complete_at = max(self._complete_at, unfinished_at)
-            elif is_rotated:
+            elif is_rotated and self._is_at_end:
                 return offset
             else:
                 if not has_rest or settle is None:

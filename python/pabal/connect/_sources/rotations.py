@@ -15,7 +15,8 @@ def rotated_since(
 ) -> Iterator[list[BufferedReader]]:
     """Open the newest rotated file that ``is_first``, and all later ones, in their order.
 
-    They are opened at once, because the next rotation may rename them all.
+    They are opened at once, because the next rotation may rename them all. The list is empty if
+    there is no such file, or if one of them cannot be read.
     """
     for separator in ".-_":
         with ExitStack() as stack:
@@ -23,8 +24,10 @@ def rotated_since(
             for path in _newest_first(log, separator):
                 try:
                     files.insert(0, stack.enter_context(path.open("rb")))
-                except FileNotFoundError, IsADirectoryError, PermissionError:
+                except FileNotFoundError, IsADirectoryError:
                     continue
+                except PermissionError:  # To read the older files would leave a gap.
+                    break
                 if is_first(files[0]):
                     yield files
                     return
