@@ -324,6 +324,10 @@ class Sink(Connector):
         """Return whether a tombstone deletes the row of its key."""
         return self._has_row_for_key()
 
+    def _has_rows_to_delete(self, topic: str) -> bool:
+        """Return whether the target has rows that only this topic's tombstones would delete."""
+        return self._deletes_rows()
+
     def _has_chosen_key(self) -> bool:
         """Return whether the user has said what identifies a row, whatever the records' keys."""
         return False

@@ -174,6 +174,9 @@ class SqlSink(Sink, ABC):
     def _deletes_rows(self) -> bool:
         return self.deletes and self._has_row_for_key()
 
+    def _has_rows_to_delete(self, topic: str) -> bool:
+        return self._deletes_rows() and self._writer.has_rows_by_key(topic)
+
     def _has_chosen_key(self) -> bool:
         return bool(self.key) or self.key_from == "value"
 

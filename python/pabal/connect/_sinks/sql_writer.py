@@ -84,6 +84,12 @@ class SqlWriter:
         stored = self._offsets[at]
         return stored.topic_id == self._id(at) if stored and stored.topic_id else None
 
+    def has_rows_by_key(self, topic: str) -> bool:
+        """Return whether the table of a topic has rows that records replace by their keys."""
+        table = self.database.describe(self.table_of(topic))
+        is_keyed = table is not None and bool(table.key) and self.mode != "insert"
+        return table is not None and is_keyed and not self.database.is_empty(table)
+
     def set_offsets(self, offsets: Mapping[TopicPartition, int]) -> None:
         """Overwrite offsets."""
         self.offsets(list(offsets))
@@ -136,7 +142,9 @@ class SqlWriter:
             offsets = self._table.of_table(text := ".".join(name))
             table = self._described[name] = self.database.describe(name)
             own = [one for by, fed_by, one in offsets if (by, fed_by) == (self.context.name, topic)]
-            is_lost = _has_lost_rows(self.database, table, own)
+            # The rows of an earlier topic of this name are not missed.
+            current = [one for one in own if one.topic_id in (None, self._id(message.partition))]
+            is_lost = _has_lost_rows(self.database, table, current)
         # If the offsets have changed meanwhile, another task may have deleted the rows.
         # A migration may bring back a table that the sink may not create.
         if is_lost and (table or self.may_create) and self._table.of_table(text) == offsets:

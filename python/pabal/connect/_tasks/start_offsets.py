@@ -167,6 +167,13 @@ class Starts:
             )
         if is_same or (is_same is None and offset <= end):
             return False
+        if offset and self._sink._has_rows_to_delete(at.topic):
+            raise Blocked(
+                [at],
+                f"{at.topic} is not the topic that the target was copied from, but a new one of "
+                "its name, so the target would keep the rows that this one lacks; drop the "
+                "target's table, or reset the sink's offsets to go on with its rows",
+            )
         if in_target is None:
             if not self._task.definition.defines("set_offsets"):
                 raise Blocked(

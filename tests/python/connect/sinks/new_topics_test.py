@@ -45,6 +45,32 @@ def test_the_topic_of_another_cluster_is_read_from_its_start(
     assert "orders-0 is read from its start, not from offset 3" in caplog.text
 
 
+@pytest.mark.parametrize("way_out", ["drop", "reset", "no deletes"])
+@pytest.mark.parametrize("kind", ["sqlite"])
+def test_a_copy_by_key_stops_at_a_new_topic(target: SqlTarget, way_out: str) -> None:
+    config = {**target.config, "topics": ["orders"], "key": ["id"]}
+    with Cluster(config=QUICK_BROKERS) as cluster, cluster.worker() as worker:
+        cluster.create_topic("orders").write([{"id": 1}, {"id": 2}], key=["id"])
+        worker.create("copy", config)
+        worker.wait_until_caught_up(retries=0)
+    with Cluster(config=QUICK_BROKERS) as cluster, cluster.worker() as worker:
+        cluster.create_topic("orders").write([{"id": 1}, {"id": 3}], key=["id"])
+        worker.create("copy", config)
+        with pytest.raises(ConnectorFailed, match="but a new one of its name"):
+            worker.wait_until_caught_up(retries=0)
+        assert target.ids() == [1, 2]
+        worker.stop("copy")
+        if way_out == "drop":
+            target.execute("drop table orders")
+        elif way_out == "reset":
+            worker.reset_offsets("copy")
+        else:
+            worker.create("copy", config | {"deletes": False})
+        worker.resume("copy")
+        worker.wait_until_caught_up(retries=0)
+    assert target.ids() == ([1, 3] if way_out == "drop" else [1, 2, 3])
+
+
 @pytest.mark.parametrize("halt", ["stop", "pause", "resume"])
 @pytest.mark.parametrize("count", [1, 5])
 def test_a_topic_is_replaced_under_sinks_of_a_user(
