@@ -9,6 +9,7 @@ from uuid import UUID
 
 import pytest
 
+import pabal
 from pabal import serializers
 from pabal.schemas import AvroDeserializer, AvroSerializer
 from pabal.streams import IncompatibleProgramError, Streams, TestDriver, col, record
@@ -267,3 +268,26 @@ def test_a_decimal_is_not_joined_with_a_text():
     shop = Streams("shop")
     with pytest.raises(ValueError, match="cast one of them"):
         shop.stream("a", Decimal).join(shop.stream("b", str), on="value", within=1)
+
+
+@pytest.mark.parametrize("number", [1, 10_000])  # The second key is as long as Java's long.
+def test_avro_keys_beside_json_values_match_or_are_refused(number):
+    def join(cluster):
+        bank = cluster.streams("bank")
+        bank.table("customers").join(bank.table("accounts")).select("name", "cents").to("both")
+        bank.run(until="end")
+
+    with pabal.Cluster() as cluster:
+        for name, row in (("customers", {"name": "ann"}), ("accounts", {"cents": 5})):
+            fields = [{"name": "id", "type": "int"}]
+            schema = {"type": "record", "name": f"{name}.Key", "fields": fields}
+            avro = AvroSerializer(schema, registry=cluster.registry().url)
+            cluster.create_topic(name).write([row], keys=[{"id": number}], key_serializer=avro)
+        if number == 1:
+            with (
+                pabal.Cluster.connect(cluster.bootstrap_servers) as without_registry,
+                pytest.raises(ValueError, match="they are in Avro, so give registry="),
+            ):
+                join(without_registry)
+        join(cluster)
+        assert cluster.topic("both").read().values == [{"name": "ann", "cents": 5}]

@@ -11,9 +11,11 @@ from pabal._rows import topic_types
 from pabal._rows.changes import Message
 from pabal._rows.column_types import NULL, structure_of, type_named
 from pabal._rows.inference import widened
+from pabal._rows.registry_formats import has_schema_id
 from pabal._rows.sampled_rows import SampledRows, sampled_rows
 from pabal._rows.topic_types import TopicTypes
 from pabal._rows.translation import Translator
+from pabal.registry._client import RegistryClient, client_of, latest_schema
 from pabal.streams._building.joined_keys import with_joined_keys
 from pabal.streams._building.key_samples import Sample
 from pabal.streams._building.key_schemas import ordered_across_key_schemas
@@ -58,8 +60,16 @@ class ClusterCatalog:
         # By time, because the key may have changed.
         records = sorted(found.sample, key=lambda record: record.timestamp or 0)
         messages = [(record.key, record.value, record.headers) for record in records]
-        sample = self._samples[source.options["topic"]] = Sample(messages, found.key)
+        topic = source.options["topic"]
+        is_framed = any(has_schema_id(record.key or b"") for record in records)
+        registry = self._registry_of_keys(topic) if is_framed else None
+        sample = self._samples[topic] = Sample(messages, found.key, registry)
         return sample
+
+    def _registry_of_keys(self, topic: str) -> str | RegistryClient | None:
+        cluster = self._clients.open_cluster
+        registry = cluster.registry if cluster else None
+        return registry if registry and latest_schema(client_of(registry), f"{topic}-key") else None
 
     def guarded(self, step: Step, used: frozenset[str]) -> Step:
         following = following_its_table(step, used, self._described_later)

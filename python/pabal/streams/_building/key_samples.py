@@ -15,6 +15,7 @@ from pabal._rows.column_types import Field, Schema, Type
 from pabal._rows.json_values import from_json, to_json
 from pabal._rows.layout import layout_of
 from pabal._rows.registry_formats import has_schema_id
+from pabal.registry._client import RegistryClient
 from pabal.streams._building.sources import key_options
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.translation import Translation
@@ -26,6 +27,7 @@ _JAVA_NUMBERS = {
     4: serializers.integer_deserializer,
     8: serializers.long_deserializer,
 }
+_JAVA_SIZES = {8, 16}  # A long or a UUID may begin like the id of a schema.
 _TEXT_KEY = (Field("key", Type("text")),)
 
 
@@ -34,6 +36,7 @@ class Sample(NamedTuple):
 
     records: Sequence[Message]
     types: Mapping[str, Type] | None = None  # As its source or the registry declares them.
+    registry: str | RegistryClient | None = None  # The cluster's, if it has a schema of the keys.
 
 
 class SampledKeys:
@@ -52,11 +55,16 @@ class SampledKeys:
         self._raw = [key for key, _, _ in self._records]
         self._translation: Translation = source.options["key_translator"]
         values = [value for _, value, _ in self._records if value is not None]
-        has_avro = self._translation.registry or (values and all(map(has_schema_id, values)))
+        has_avro = (
+            self._translation.registry
+            or sample.registry
+            or (values and all(map(has_schema_id, values)))
+            or not {*map(len, self._raw)} <= _JAVA_SIZES
+        )
         self._is_avro = bool(has_avro and self._raw) and all(map(has_schema_id, self._raw))
         if self._is_avro and self._translation.registry is None:
             # The keys have their schemas where the values have theirs.
-            registry = source.options["registry_of_values"]
+            registry = source.options["registry_of_values"] or sample.registry
             self._translation = replace(self._translation, registry=registry)
 
     @property
