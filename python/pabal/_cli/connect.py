@@ -12,7 +12,6 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from pabal._base.plurals import counted
 from pabal._cli.connect_verify import add_verify_options, verify
 from pabal._cli.connection import command_properties, security_settings, servers_of, user_errors
 from pabal._cli.http_options import add_http_options, http_options
@@ -283,12 +282,7 @@ def _run_once(worker: Worker, options: Namespace, setup: Setup) -> int:
     finally:
         statuses = [worker.status(name) for name in setup.connectors or worker.statuses()]
         _print_statuses(statuses, options)
-    for status in statuses:
-        if status.rejected:
-            topic = Hosting(worker).dead_letter_topic(status.name)
-            rejected = counted(status.rejected, "record")
-            print_error(f"connector {status.name} has rejected {rejected}: see topic {topic}")
-    return int(any(status.rejected for status in statuses))
+    return 0
 
 
 def _start(worker: Worker, definition: Definition, *, from_beginning: bool) -> None:

@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 from pabal import errors
 from pabal._base.arguments import (
@@ -22,6 +22,7 @@ from pabal._base.arguments import (
 )
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located
+from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal._protocol.records import OffsetAndMetadata, TopicPartition
 from pabal.admin._internal_topics.clients import Clients
@@ -98,6 +99,7 @@ class Connectors(Connected):
         self._new_secrets = partial(Secrets, list(secret_folders), secret_variables)
         self._timeout = seconds(timeout, "timeout")
         self._closed = False
+        self._rejected: dict[tuple[str, str], int] = {}  # At the last wait, by run and worker.
         settings = self._new_secrets().resolve(settings)
         check_settings(settings)
         self._clients = Clients(*located(bootstrap_servers, settings), self._timeout)
@@ -310,7 +312,11 @@ class Connectors(Connected):
             consumer.commit(commits)
 
     def wait_until_caught_up(
-        self, *names: str, timeout: Duration | None = 60.0, retries: int | None = None
+        self,
+        *names: str,
+        timeout: Duration | None = 60.0,
+        retries: int | None = None,
+        on_error: Literal["raise", "skip"] = "raise",
     ) -> None:
         """Return when sources have sent what they have now, and then sinks have written it.
 
@@ -324,15 +330,19 @@ class Connectors(Connected):
             How long it may take, in seconds.
         retries : int, optional
             Give up when a task has been retried in vain this many times in a row.
+        on_error : {"raise", "skip"}
+            With "skip", the wait also succeeds if records have become dead letters.
 
         Raises
         ------
         ConnectorFailed
             If a connector has failed, or is paused or stopped. Or, after all the rest is copied,
-            if one has `ConnectorStatus.problems`.
+            if one has `ConnectorStatus.problems`, or has rejected records since the last wait.
         TimeoutError
             If it takes too long. The message has the state and the last error.
         """
+        if on_error not in ("raise", "skip"):
+            raise ValueError(f'on_error must be "raise" or "skip", not {on_error!r}')
         deadline = math.inf if timeout is None else monotonic() + seconds(timeout, "timeout")
         entries = self._entries()
         chosen = names or [name for name in self._own(entries) if entries[name].target == "RUNNING"]
@@ -346,8 +356,29 @@ class Connectors(Connected):
             for status in statuses.values()
             for what, reason in status.problems.items()
         ]
+        for name, status in statuses.items():
+            if (count := self._newly_rejected(status, entries[name])) and on_error == "raise":
+                problems.append(
+                    f"connector {name} has rejected {counted(count, 'record')}: see "
+                    f'{self._dead_letters(name, entries[name])}, or pass on_error="skip"'
+                )
         if problems:
             raise ConnectorFailed("\n".join(problems))
+
+    def _newly_rejected(self, status: ConnectorStatus, entry: Entry) -> int:
+        """Return the number of a connector's dead letters that no wait has seen yet."""
+        count = 0
+        for planned, task in zip(entry.tasks, status.tasks, strict=True):
+            seen = self._rejected.get(place := (planned.run, task.worker_id), 0)
+            count += task.rejected - seen if task.rejected >= seen else task.rejected
+            self._rejected[place] = task.rejected
+        return count
+
+    def _dead_letters(self, name: str, entry: Entry) -> str:
+        try:
+            return f"topic {self._define(name, entry).dead_letter_topic}"
+        except ConfigError:  # Only its worker may have the connector's class and secrets.
+            return "its dead letters"
 
     def verify(
         self,

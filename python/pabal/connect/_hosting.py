@@ -18,7 +18,3 @@ class Hosting:
     def allow_folders_of(self, files: Sequence[str]) -> None:
         """Unless the worker has explicit limits, allow REST clients the folders of these files."""
         self._worker._permissions = self._worker._permissions.beside(files)
-
-    def dead_letter_topic(self, name: str) -> str | None:
-        """Return the topic with the records that a connector has rejected."""
-        return self._worker._define(name, self._worker._entry(name)).dead_letter_topic

@@ -25,7 +25,7 @@ def avro(cluster: Cluster) -> dict:
 def copied(worker: Worker, source: Values, options: dict) -> list:
     worker.create("in", source, **options)
     worker.create("out", sink := Collect(), topics=["orders"], **options)
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
     return [value and json.loads(value) for value in sink.values]
 
 

@@ -125,7 +125,7 @@ def test_rejected_records_become_dead_letters(
             producer.send("orders", str(number), headers={"waiter": "Kim"})
     picky = type("Picky", (Sink,), {method: write})
     worker.create("out", picky(), topics=["orders"], transforms=transforms)
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
     assert written == sorted([*(set(range(100)) - set(bad))] * (1 + len(transforms)))
     letters = records_of(cluster, "connect-out-dead-letters")
     assert [int(letter.value) for letter in letters] == bad

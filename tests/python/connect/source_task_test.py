@@ -8,6 +8,7 @@ import json
 import threading
 from datetime import date
 from decimal import Decimal
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +16,7 @@ from pabal import Cluster
 from pabal.connect import (
     ConfigError,
     ConnectorFailed,
+    CsvSource,
     Offset,
     Rejected,
     Source,
@@ -246,6 +248,19 @@ def test_mistakes_of_a_source_are_explained(worker: Worker, item: object, messag
     assert worker.offsets("in") == []
 
 
+def test_a_wait_raises_once_for_each_rejected_row(worker: Worker, tmp_path: Path) -> None:
+    (path := tmp_path / "orders.csv").write_text("id,item\n1,tea\n2,tea, green\n3,mate\n")
+    worker.create("import", CsvSource(path, "orders"))
+    with pytest.raises(ConnectorFailed, match="1 record: see topic connect-import-dead-letters"):
+        worker.wait_until_caught_up()
+    worker.wait_until_caught_up()
+    assert worker.status("import").records == 2
+    with path.open("a") as file:
+        file.write("4,jam, red\n")
+    worker.wait_until_caught_up(on_error="skip")
+    assert worker.status("import").rejected == 2
+
+
 def test_transforms_drop_multiply_route_and_reject(cluster: Cluster, worker: Worker) -> None:
     def split(record):
         if record.json() < 0:
@@ -253,7 +268,7 @@ def test_transforms_drop_multiply_route_and_reject(cluster: Cluster, worker: Wor
         return [record.replace(topic="cups", value={"cup": at}) for at in range(record.json())]
 
     worker.create("in", Values([2, 0, -1, "{", 1]), transforms=[split])
-    worker.wait_until_caught_up()
+    worker.wait_until_caught_up(on_error="skip")
     assert [json.loads(value)["cup"] for value in values_of(cluster, "cups")] == [0, 1, 0]
     assert values_of(cluster, "connect-in-dead-letters") == [b"-1", b"{"]
 

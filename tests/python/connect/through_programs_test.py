@@ -192,17 +192,17 @@ def test_a_sink_follows_a_key_of_bytes_and_refuses_a_key_that_was_changed(
         database.execute("create table files (id integer primary key, digest blob)")
         database.execute("insert into files values (1, x'00ff'), (2, x'41')")
         worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["files"]))
-        worker.wait_until_caught_up()
+        worker.wait_until_caught_up(on_error="skip")
         program = Streams("files", bootstrap_servers=cluster)
         files = program.table("db.files")
         files.group_by("digest").agg(n=col("id").count()).to("digests")
         files.select(id=col("id") * col("id")).to("squares")
         program.run(until="end")
         database.execute("update files set digest = x'41'")
-        worker.wait_until_caught_up()
+        worker.wait_until_caught_up(on_error="skip")
         program.run(until="end")
         worker.create("copy", SqliteSink(tmp_path / "shop.db"), topics=["digests", "squares"])
-        worker.wait_until_caught_up()
+        worker.wait_until_caught_up(on_error="skip")
         assert database.execute("select * from digests").fetchall() == [(b"A", 2)]
         assert database.execute("select * from squares").fetchall() == [(1,)]
     with cluster.consumer("connect-copy-dead-letters", auto_offset_reset="earliest") as letters:

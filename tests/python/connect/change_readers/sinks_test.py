@@ -55,7 +55,7 @@ class Copy:
         with self.cluster.worker() as worker:
             worker.create("copy", config)
             with suppress(ConnectorFailed):
-                worker.wait_until_caught_up(timeout=120)
+                worker.wait_until_caught_up(timeout=120, on_error="skip")
             status = worker.status("copy")
             worker.delete("copy")
         assert not status.error

@@ -111,7 +111,7 @@ class Bench:
         """Runs a connector until it has caught up."""
         self.worker.create(name, connector)
         try:
-            self.worker.wait_until_caught_up(timeout=120)
+            self.worker.wait_until_caught_up(timeout=120, on_error="skip")
         finally:
             self.worker.delete(name)
 

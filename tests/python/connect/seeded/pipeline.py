@@ -133,7 +133,7 @@ class Pipeline:
             self._start_worker()
         self.resume(name)
         try:
-            self._connectors.wait_until_caught_up(name, timeout=TIMEOUT, retries=5)
+            self._connectors.wait_until_caught_up(name, timeout=TIMEOUT, retries=5, on_error="skip")
         except ConnectorFailed as error:
             if self._connectors.status(name).error or not self.problems():
                 raise Fault(f"the {name} has failed", error) from None

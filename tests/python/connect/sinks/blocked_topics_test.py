@@ -36,7 +36,7 @@ def test_a_missing_table_stops_only_its_topic(
     assert "table bills does not exist" in worker.status("copy").problems["bills"]
     assert worker.status("copy").lag == 3
     target.execute("create table bills (id int)")
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
     assert target.ids("bills") == target.ids() == [1, 2]
     assert worker.status("copy").problems == {}
     assert (worker.status("copy").records, worker.status("copy").rejected) == (4, 2)
@@ -90,10 +90,10 @@ def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
     worker.create("copy", {**target.config, "topics": ["items", "shops"]})
     wait_for(lambda: "foreign key" in str(worker.status("copy").waiting_for))
     send(cluster, "shops", '{"id": 1}')
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
     monkeypatch.setattr(wait_limit, "_QUIET_SECONDS", 0)
     send(cluster, "items", '{"id": 2}', '{"id": 1}')
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
     assert target.ids("items") == [1, 1]
     assert worker.status("copy").tasks[0].rejected == 1
 
