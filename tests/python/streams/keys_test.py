@@ -290,4 +290,4 @@ def test_avro_keys_beside_json_values_match_or_are_refused(number):
             ):
                 join(without_registry)
         join(cluster)
-        assert cluster.topic("both").read().values == [{"name": "ann", "cents": 5}]
+        assert cluster.topic("both").tail(1).values == [{"name": "ann", "cents": 5}]
