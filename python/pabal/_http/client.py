@@ -139,7 +139,10 @@ class HttpClient:
                 raise AccessError("it has no TLS, which the settings of this client demand")
             return urllib3.PoolManager()
         context = self._tls.context() if self._tls else self._ssl_context
-        context = context or ssl.create_default_context()
+        if context is None:
+            context = ssl.create_default_context()
+            # An authority from a plain `openssl req -x509` lacks extensions that RFC 5280 demands.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         tls: dict[str, Any] = {"ssl_context": context}
         if not context.check_hostname:
             tls["assert_hostname"] = False

@@ -91,6 +91,8 @@ def _tls(options: dict[str, str]) -> dict[str, Any]:
     try:
         if mode.startswith("verify") or "ssl-ca" in options:
             context = ssl.create_default_context(cafile=options.get("ssl-ca"))
+            # The certificates that MySQL makes for itself lack extensions that RFC 5280 demands.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         else:
             context = _unverified_context()
         if "ssl-cert" in options:
