@@ -30,6 +30,7 @@ References = Mapping[str, tuple[str, int]]  # Subject and version, by the name t
 
 _MAX_RESPONSE_BYTES = 2**26
 _UNKNOWN_SUBJECT = 40401
+_UNKNOWN_VERSION = 40402
 # Like 5xx, these statuses say nothing about the schema.
 _UNAVAILABLE = (403, 408, 429)
 # The requests that change nothing. Look-ups and checks of compatibility are posted.
@@ -55,6 +56,10 @@ class RegistryError(PabalError):
         super().__init__(message)
         self.status = status
         self.code = code
+
+
+class _MissingRouteError(RegistryUnavailableError):
+    """A 404 without a registry's error code. It may also mean that the URL is not a registry's."""
 
 
 @dataclass(frozen=True)
@@ -157,10 +162,15 @@ class RegistryClient:
     ) -> bool:
         """Return whether the subject would accept a schema as its next version."""
         path = f"/compatibility{_path(subject)}/versions"
+        body = _body(schema, schema_type, references)
         try:
-            answer = self.request("POST", path, _body(schema, schema_type, references))
+            try:
+                answer = self.request("POST", path, body)
+            except _MissingRouteError:
+                # Karapace needs a version, and checks all of them if the level is transitive.
+                answer = self.request("POST", f"{path}/latest", body)
         except RegistryError as error:
-            if error.code != _UNKNOWN_SUBJECT:
+            if error.code not in (_UNKNOWN_SUBJECT, _UNKNOWN_VERSION):
                 raise
             return True
         return bool(answer["is_compatible"])
@@ -201,13 +211,15 @@ class RegistryClient:
         if self._is_read_only and not _READING.fullmatch(f"{method} {path.partition('?')[0]}"):
             raise refusal(f"{method} {path} at the schema registry")
         data = None if body is None else json.dumps(body).encode()
-        failures = []
+        failures, kind = [], RegistryUnavailableError
         for address in self._addresses:
             try:
                 return self._exchange(address, method, path, data)
             except ConnectionError as error:
                 failures.append(f"{address.netloc.rpartition('@')[2]}: {error}")
-        raise RegistryUnavailableError(f"cannot use the schema registry at {'; '.join(failures)}")
+                if isinstance(error, _MissingRouteError):
+                    kind = _MissingRouteError
+        raise kind(f"cannot use the schema registry at {'; '.join(failures)}")
 
     def _exchange(self, address: SplitResult, method: str, path: str, data: bytes | None) -> Any:
         status, answer = self._http.request(
@@ -223,7 +235,8 @@ class RegistryClient:
         try:
             message, code = answer["message"], answer["error_code"]
         except (TypeError, KeyError):
-            raise ConnectionError(f"HTTP {status} without a schema registry's JSON") from None
+            kind = _MissingRouteError if status == 404 else ConnectionError
+            raise kind(f"HTTP {status} without a schema registry's JSON") from None
         if status >= 500 or status in _UNAVAILABLE:
             raise ConnectionError(f"HTTP {status}: {message}")
         raise RegistryError(message, status, code)

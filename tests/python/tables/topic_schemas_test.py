@@ -11,7 +11,8 @@ from google.protobuf.source_context_pb2 import SourceContext
 
 from pabal import Cluster, Topic
 from pabal._cli.cli import main
-from pabal.registry_client import RegistryClient, RegistryUnavailableError
+from pabal._http.server import HttpError, HttpServer, Response, Route
+from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.schemas import AvroDeserializer, AvroSerializer, ProtobufSerializer
 from pabal.serializers import SerializationError
 from support.seed import SEED
@@ -199,3 +200,49 @@ def test_the_shell_writes_and_prints_json(cluster, sales, url, tmp_path, capsys,
     assert main(["consume", sales.name]) == 0
     assert json.loads(capsys.readouterr().out) == json.loads(LINE)
     assert consumed(sales, url) == [ROW]
+
+
+@pytest.fixture
+def karapace(registry):
+    """A stand-in with Karapace's routes and answers, in front of the real registry."""
+
+    def forward(method, path):
+        def handle(request, **names):
+            body = request.json() if request.body else None
+            try:
+                return registry.request(method, path.format(**names), body)
+            except RegistryError as error:
+                code = 40402 if path.startswith("/compatibility") else error.code
+                raise HttpError(error.status, str(error), code) from None
+
+        return Route(method, path, handle)
+
+    def not_found(request, **names):
+        return Response("Not Found", 404)
+
+    routes = [
+        forward("GET", "/schemas/ids/{id}"),
+        forward("GET", "/schemas/ids/{id}/versions"),
+        forward("GET", "/subjects/{subject}/versions/{version}"),
+        forward("POST", "/subjects/{subject}"),
+        forward("POST", "/compatibility/subjects/{subject}/versions/{version}"),
+        Route("GET", "/schemas/ids/{id}/subjects", not_found),
+        Route("POST", "/compatibility/subjects/{subject}/versions", not_found),
+        Route("GET", "/wrong/schemas/ids/{id}", not_found),
+    ]
+    with HttpServer(routes) as server:
+        yield server.url
+
+
+def test_karapace_is_asked_by_the_routes_that_it_has(cluster, topic, other, url, karapace):
+    cup, subject = record("Cup", n="int"), f"{topic.name}-value"
+    topic.write({"n": 1}, value_serializer=AvroSerializer(cup, registry=url))
+    with Cluster.connect(cluster.bootstrap_servers, registry=karapace) as old:
+        (copy := other.create_topic(topic.name)).write(old.topic(topic.name).read())
+    assert copy.read().values == [{"n": 1}]
+    client = RegistryClient(karapace)
+    assert client.is_compatible(subject, record("Cup", n="long"))
+    assert not client.is_compatible(subject, record("Cup", n="string"))
+    assert client.is_compatible("unknown", "int")
+    with pytest.raises(RegistryUnavailableError):  # A wrong URL says nothing about the schema.
+        RegistryClient(f"{karapace}/wrong").schema(1)

@@ -21,7 +21,9 @@ def carried(
     subjects: list[str] = []
     with suppress(RegistryError):  # The user may have the right to look up ids only.
         if isinstance(schema_id, int):
-            subjects = source.request("GET", f"/schemas/ids/{schema_id}/subjects")
+            # Karapace lacks the route that lists only the subjects.
+            versions = source.request("GET", f"/schemas/ids/{schema_id}/versions")
+            subjects = [one["subject"] for one in versions]
     if subjects and old not in subjects:
         old = new = subjects[0]
     with suppress(RegistryError):
