@@ -26,6 +26,7 @@ from pabal.tables._writing.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_va
 from pabal.tables._writing.frame_keys import key_column
 from pabal.tables._writing.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
 from pabal.tables._writing.record_frames import without_metadata
+from pabal.tables._writing.variants import check_no_variants
 
 _CHUNK_BYTES = 16 << 20
 
@@ -38,10 +39,17 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
         decimals = {} if recipe.key_serializer else _decimal_keys(frame, recipe.key_fields)
         frame, notes = from_pandas(frame)
     if recipe.value_serializer:
-        rows = chain.from_iterable(_rows(batch, recipe) for batch in batches_of(frame))
+        rows = chain.from_iterable(_rows(batch, recipe) for batch in _checked_batches(frame))
         yield from chunks_of_values(rows, recipe)
     else:
         yield from marked(_typed_chunks(frame, recipe, notes, decimals))
+
+
+def _checked_batches(frame: Any) -> Iterator[Any]:
+    batches = batches_of(frame)
+    first = next(batches)
+    check_no_variants(frame, first.schema)
+    return chain([first], batches)
 
 
 def _rows(whole: Any, recipe: Recipe) -> Iterable[object]:
@@ -67,7 +75,7 @@ def _typed_chunks(
     frame: Any, recipe: Recipe, notes: dict[str, Any], decimals: dict[str, Any]
 ) -> Iterator[tuple[Chunk, Columns]]:
     start = 0
-    for whole in chain.from_iterable(map(_bounded, batches_of(frame))):
+    for whole in chain.from_iterable(map(_bounded, _checked_batches(frame))):
         batch, own = without_metadata(whole, recipe)
         types = _types(batch)
         recipe.check_fields(whole.schema.names)
