@@ -33,6 +33,7 @@ from pabal._client.producing.producer import Producer, core_of
 from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Serializer, serialized
 from pabal.errors import KafkaError, PabalError, UnknownTopicOrPartitionError
+from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 from pabal._rows.json_values import from_json
 from pabal._rows.registry_formats import PARTS
@@ -45,7 +46,6 @@ if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them
 __all__ = ["add_options"]
 
 _RANGES_SHOWN = 10
-_MAX_LINE_BYTES = 128 << 20
 
 
 class _BadLineError(Exception):
@@ -70,7 +70,6 @@ def add_options(parser: CommandParser) -> None:
         "-f",
         "--format",
         choices=["lines", "json", "csv"],
-        default="lines",
         help="lines (the default): a line is a value; json: an object as consume --json prints it; "
         "csv: a row becomes a JSON object",
     )
@@ -178,7 +177,7 @@ def _produce(options: Namespace) -> int:
         producer = stack.enter_context(open_producer(options, "pabal-produce", **chosen))
         name = "the input" if options.file in (None, "-") else options.file
         try:
-            reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
+            reader = LineReader(unpacked(file), options.encoding)
             if form:
                 batches, line_numbers = _csv_batches(name, reader, form, options, shown)
             else:
@@ -225,6 +224,14 @@ def _refuse_export(options: Namespace, names: Collection[str]) -> None:
 
     if not options.value_serializer:
         refuse_export(options.topic, names, "--value-serializer json")
+
+
+def _refuse_document(options: Namespace, line: bytes) -> None:
+    if options.format is None and opens_document(line.decode(errors="replace")):
+        raise ValueError(
+            "the input is a JSON document of several lines: put each record on one line, as "
+            "`jq -c .` does, or pass --format lines to send each line as a record"
+        )
 
 
 def _refuse_dump(options: Namespace, line: bytes) -> None:
@@ -330,16 +337,17 @@ def _text_batches(
 
 
 def _read(reader: LineReader, options: Namespace) -> Iterator[Lines]:
-    is_unchecked = options.format == "lines"
+    is_unchecked = options.format != "json"
     try:
         for values in reader.values():
             numbers: Sequence[int] = range(reader.line - len(values) + 1, reader.line + 1)
             if options.format == "json" or options.key is not None:
                 filled = list(map(bytes.strip, values))
                 numbers, values = list(compress(numbers, filled)), list(compress(values, filled))
-            if values and is_unchecked:
+            if is_unchecked and (first := next(filter(bytes.strip, values), None)):
                 is_unchecked = False
-                _refuse_dump(options, values[0])
+                _refuse_dump(options, first)
+                _refuse_document(options, first)
             if values:
                 yield Lines(numbers, values)
     except READ_ERRORS as error:

@@ -75,6 +75,14 @@ def rows(reader: Reader) -> list[Any]:
     return [record.value for record in reader.read()]
 
 
+def test_only_a_column_of_stored_fractions_has_a_decimal_comma_between_commas(path):
+    path.write_text('amount,shelves\n"-2,56","3,4"\n')
+    assert rows(csv_reader(path)) == [{"amount": "-2,56", "shelves": "3,4"}]
+    stored = csv_reader(path)
+    stored.offset = {"files": {}, "columns": {"amount": "float64"}}
+    assert rows(stored) == [{"amount": -2.56, "shelves": "3,4"}]
+
+
 def ids(reader: Reader) -> list[Any]:
     return [row["id"] for row in rows(reader)]
 

@@ -5,6 +5,7 @@ import gzip
 import io
 import lzma
 import random
+import re
 import zipfile
 
 import pandas as pd
@@ -51,6 +52,28 @@ def test_a_decimal_comma_may_come_first(topic, path):
     path.write_text("share;total\n,25;1,5E7\n-,5;2\n")
     topic.write(path, decimal=",")
     assert topic.to_polars(metadata=False).rows() == [(0.25, 1.5e7), (-0.5, 2)]
+
+
+@pytest.mark.parametrize(
+    ("cell", "number"), [("3,4", 3.4), ("-2,56", -2.56), ("1.234,50", 1234.5), (",25", 0.25)]
+)
+def test_a_comma_between_commas_is_a_decimal_mark_only_if_named(topic, path, cell, number):
+    path.write_text(f'item,pieces,x\nbolt,"1,200","{cell}"\nnut,950,7000000000\n')
+    with pytest.warns(RuntimeWarning) as caught:
+        topic.write(path)
+    notes = [re.search(r"column (\w+) stays text.*decimal", str(one.message)) for one in caught]
+    assert [note[1] for note in notes] == ["pieces", "x"]
+    with pytest.warns(RuntimeWarning, match="column pieces stays text"):
+        topic.write(path, types={"x": float})
+    topic.write(path, decimal=",")
+    firsts = [(row["pieces"], row["x"]) for row in topic][::2]
+    assert firsts == [("1,200", cell), ("1,200", number), (1.2, number)]
+
+
+def test_thousands_between_commas_are_numbers(topic, path):
+    path.write_text('item,pieces,price,sold\nbolt,"1,200","1,234.50","1,234,567"\n')
+    topic.write(path)
+    assert topic.to_polars(metadata=False).rows() == [("bolt", 1200, 1234.5, 1234567)]
 
 
 @pytest.mark.parametrize("cell", ["2E10", "1e16", "5.", "-3.E2"])

@@ -85,6 +85,14 @@ def test_an_export_without_types_is_refused(topic, wide, tmp_path):
     assert topic.write(wide.read()) == 4  # Records keep their keys, so they are not refused.
 
 
+def test_a_row_that_describes_a_record_is_no_export(topic):
+    record = {"topic": "a", "partition": 0, "offset": 7, "timestamp": 1, "key": "k", "value": "v"}
+    for more in ({}, {"headers": []}):
+        with pytest.raises(ValueError, match="the records of a consumer"):
+            topic.write([record | more])
+    assert topic.write([record | {"error": "not JSON"}]) == 1
+
+
 def records_of(rows):
     return sorted(((row.timestamp, row.key, row.value) for row in rows), key=lambda one: one[0])
 

@@ -26,7 +26,6 @@ CSV = FRAME.write_csv()
     ],
     ids=["Windows", "tabs", "German", "gzip"],
 )
-@pytest.mark.filterwarnings("ignore:.*which is read as")
 def test_csv_as_spreadsheets_save_it(topic: Topic, tmp_path: Path, content: bytes) -> None:
     (path := tmp_path / "orders.csv").write_bytes(content)
     assert topic.write(str(path), key="zip", types={"zip": "text"}) == 1
@@ -166,8 +165,10 @@ def test_a_total_that_is_no_sum_is_data(topic, tmp_path, rows):
 @pytest.mark.parametrize(
     ("rows", "line"),
     [
-        ("a;1;7\nb;2;7\nTotal;3;7", 4),
-        ("Total;3;0\na;1;7\nb;2;7", 2),
+        ("a;2;7\nb;2;7\nTotal;4;7", 4),
+        ("a;1;0\nb;2;0\nTotal;3;0", 4),
+        ("a;5;7\nTotal;5;7", 3),
+        ("Total;4;0\na;1;7\nb;3;7", 2),
         ("a;33,3;1\nb;33,3;1\nc;33,3;1\nSumme;100;1", 5),
         ("a;$1,000.50;1\nb;($0.50);1\nSubtotal;$1,000.00;1\nc;$1;1", 4),
         ("a;NA;1\nb;2;1\nc;5;1\nTotal;7;1", 5),
@@ -182,6 +183,16 @@ def test_a_sum_of_other_rows_needs_a_choice(topic, tmp_path, rows, line):
         topic.write(path)
 
 
+@pytest.mark.parametrize(
+    "figures", [(0, 0, 0), (0, 1, 1), (1, 2, 3), (0, 1, 2, 3), (2024, 2024), (2023, 2024)], ids=str
+)
+def test_a_column_that_fits_by_chance_makes_no_total(topic, tmp_path, figures):
+    names = [*["Shell"] * (len(figures) - 1), "Total"]
+    rows = [f"{name},{figures[at]},{400 - at * 50}" for at, name in enumerate(names)]
+    (path := tmp_path / "brands.csv").write_text("\n".join(["brand,x,stations", *rows]))
+    assert topic.write(path) == len(rows)
+
+
 @pytest.mark.parametrize(("totals", "count"), [("skip", 2), ("keep", 3)])
 def test_a_total_with_gaps_needs_a_choice(
     topic: Topic, tmp_path: Path, totals: str, count: int
@@ -190,6 +201,35 @@ def test_a_total_with_gaps_needs_a_choice(
     with pytest.raises(ValueError, match=r'line 3 looks like a total.*totals="skip"'):
         topic.write(path)
     assert topic.write(path, totals=totals) == len(topic) == count
+
+
+def test_a_last_row_may_be_as_short_as_an_earlier_one(topic, tmp_path):
+    (path := tmp_path / "bank.csv").write_text("id,cents,item,note\n1,900,tea\n2,5,a,b\n3,12,mate")
+    with pytest.warns(RuntimeWarning, match="line 2 lacks its last cells"):
+        assert topic.write(path) == 3
+
+
+@pytest.mark.parametrize("text", ['[\n {"a": 1,\n  "b": 2}\n]', '{"a": 1,\n "b": 2}'])
+def test_an_indented_document_is_read_whatever_its_name(topic, tmp_path, text):
+    (path := tmp_path / "order.txt").write_text(text)
+    topic.write(path)
+    assert topic.read().values == [{"a": 1, "b": 2}]
+
+
+@pytest.mark.parametrize("start", ['{"a": 1}\n{"a": "', '{"a": "', "a,b\n1,"])
+def test_a_huge_line_is_refused_before_its_end(topic, tmp_path, monkeypatch, start):
+    monkeypatch.setattr("pabal.tables._files.text_lines._MAX_LINE_BYTES", 1 << 20)
+    # Reading on would reach the cut end of the archive, and raise another error.
+    packed = gzip.compress(start.encode() + b"x" * (4 << 20))
+    (path := tmp_path / "rows.gz").write_bytes(packed[:-9])
+    with pytest.raises(ValueError, match=r"too long, with more than 1048576 bytes$"):
+        topic.write(path)
+
+
+def test_an_array_may_be_one_long_line(topic, tmp_path, monkeypatch):
+    monkeypatch.setattr("pabal.tables._files.text_lines._MAX_LINE_BYTES", 100)
+    (path := tmp_path / "rows.json").write_text("[" + ",".join(['{"a": 1}'] * 50) + "]")
+    assert topic.write(path) == 50
 
 
 def test_only_a_whole_last_row_needs_no_line_end(topic: Topic, tmp_path: Path) -> None:

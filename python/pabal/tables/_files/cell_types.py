@@ -61,6 +61,9 @@ class Column:
         The conventions that the user has named.
     prefers_point : bool
         Whether ``1.234`` is a fraction if nothing else is known, as between commas.
+    allows_comma : bool
+        Whether a comma may be the decimal mark without ``decimal``. Between commas it may not,
+        because ``"3,4"`` is as likely a list there. A declared number is no list.
     may_be_key : bool
         Whether record keys may be made of the cells. Then ``.25`` and ``1.0E7`` stay text, because
         as numbers they would have other bytes.
@@ -88,6 +91,7 @@ class Column:
         decimal: str | None = None,
         date_order: str | None = None,
         prefers_point: bool = True,
+        allows_comma: bool = True,
         may_be_key: bool = False,
         is_key: bool = False,
         was_number: bool = False,
@@ -106,7 +110,8 @@ class Column:
         self._declared = declared
         self._named = {decimal, date_order}
         self.hints: set[str] = set()  # The conventions that other columns of the file show.
-        self._example = self._misfit = ""
+        self._allows_comma = allows_comma or decimal is not None
+        self._example = self._misfit = self._with_comma = ""
         self._is_clearly_grouped = False
         allowed = {"", *(decimal or ".,"), *([date_order] if date_order else ("dmy", "mdy"))}
         self._spellings = [
@@ -158,6 +163,8 @@ class Column:
                 self._misfit = min(cell for cell in values if not closest.fits(cell))
         self._example = max(self._example, longest, key=_length)
         is_number = self._spellings and family_of(self._spellings[0].kind) == "number"
+        if is_number and not (self._allows_comma or self._with_comma):
+            self._with_comma = min((cell for cell in values if "," in cell), default="")
         if self._is_key and is_number:
             self._observe_fractions(values)
 
@@ -188,10 +195,13 @@ class Column:
 
     def _spelling(self) -> Spelling | None:
         if not self._doubt():
-            return next(iter(self._spellings), None)
+            best = next(iter(self._spellings), None)
+            is_list = best and best.convention == "," and self._with_comma and not self._declared
+            return None if is_list else best
         if self._example.count(".") == 3:  # It may be an IP address.
             return None
-        return next((one for one in self._spellings if one.convention in self.hints), None)
+        hints = self.hints if self._allows_comma else self.hints - {","}
+        return next((one for one in self._spellings if one.convention in hints), None)
 
     @property
     def is_open(self) -> bool:
@@ -237,6 +247,9 @@ class Column:
             return f"stays text, because of {self._misfit[:50]!r}{way_out}"
         if not spelling and (doubt := self._doubt()):
             return f"stays text, since {self._example!r} is ambiguous: set {doubt}"
+        if not spelling and self._spellings and self._with_comma:
+            cell = self._with_comma[:50]
+            return f'stays text, because of {cell!r}: set decimal="," if that is one number'
         if spelling and _SHORTENED.fullmatch(self._example):
             return f"has {self._example!r}: a spreadsheet may have dropped digits of a long number"
         return None

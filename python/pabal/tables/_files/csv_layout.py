@@ -13,6 +13,7 @@ from pabal._rows.layout import MAX_COLUMNS
 from pabal.tables._files.cell_formats import looks_like
 from pabal.tables._files.csv_cells import Splitter, is_blank
 from pabal.tables._files.csv_totals import is_total
+from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import UnreadableText
 
 __all__ = ["Layout", "layout_of"]
@@ -106,6 +107,8 @@ def layout_of(
     for pattern, what in _OTHER_FORMATS.items():
         if lines and re.match(pattern, lines[0][:200]):
             raise UnreadableText(f"the file is {what}")
+    if lines and opens_document(lines[0]):
+        raise UnreadableText("the file is JSON, not CSV")
     has_header = bool(header_line) or not columns
     split = cache(partial(_rows, lines, skipped))
     starts_table = bool(header_line) or not has_header

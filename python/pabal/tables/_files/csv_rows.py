@@ -63,7 +63,8 @@ class CsvRows(FileRows):
     """The rows of a CSV file, as lists of cells.
 
     ``key`` names the columns of the records' keys; it is None if a function makes these.
-    ``numbers`` names those of them that have been sent as numbers already.
+    ``numbers`` names the columns that have been sent as fractions already. They may have a decimal
+    comma even between commas.
 
     Examples
     --------
@@ -90,12 +91,14 @@ class CsvRows(FileRows):
         names = self.layout.names if self.layout else []
         if names and (unknown := [name for name in form.types if name not in names]):
             raise UnreadableText(f"types has {unknown[0]}, but the columns are {names}")
+        is_between_commas = bool(self.layout and self.layout.delimiter == ",")
         self.columns = {
             name: Column(
                 form.types.get(name),
                 decimal=form.decimal,
                 date_order=form.date_order,
-                prefers_point=bool(self.layout and self.layout.delimiter == ","),
+                prefers_point=is_between_commas,
+                allows_comma=not is_between_commas or name in numbers,
                 may_be_key=key is None or name in key,
                 is_key=name in (key or ()),
                 was_number=name in numbers,
@@ -110,6 +113,7 @@ class CsvRows(FileRows):
         self._form = form
         self._data_labels: set[str] = set()  # They read like totals, but their numbers are no sums.
         self._short_line = 0  # The first one that lacks cells.
+        self._short_widths: set[int] = set()  # How many cells such lines have had.
 
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Cells | BadRow]:
         if (layout := self.layout) is None:
@@ -156,7 +160,7 @@ class CsvRows(FileRows):
     def _is_cut(self, cells: Cells) -> bool:
         named = len(self.header if self._unnamed else self.columns)
         is_skipped = is_blank(cells) or is_total((cells[0] or "").strip(_PADDING))
-        return len(cells) < named and not is_skipped
+        return len(cells) < named and len(cells) not in self._short_widths and not is_skipped
 
     def doubtful_rows(
         self, block: _core.CsvBlock, samples: Sequence[str] | None = None
@@ -199,6 +203,7 @@ class CsvRows(FileRows):
             return False
         if given < named:
             self._short_line = self._short_line or number
+            self._short_widths.add(given)
         cells[:] = [*cells, *[None] * width][:width]
         return True
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from itertools import groupby, islice, product
 from operator import itemgetter
 
@@ -25,9 +26,10 @@ def is_total(label: str) -> bool:
 
 
 def sums_up(rows: Iterable[Cells], has_label: Callable[[Cells], bool], columns: list[int]) -> bool:
-    """Return whether the first row with a label has the sum of one of these columns above it.
+    """Return whether the first row with a label has the sums of these columns above it.
 
-    At the top of a file, it is compared with the rows below it, up to the next with that label.
+    One column is enough, unless it may fit by chance. At the top of a file, the row is compared
+    with the rows below it, up to the next with that label.
 
     Examples
     --------
@@ -36,25 +38,43 @@ def sums_up(rows: Iterable[Cells], has_label: Callable[[Cells], bool], columns: 
     True
     """
     total: Cells = []
-    sums: dict[tuple[int, Spelling], float] = {}  # Of each column, for either decimal mark.
+    sums: dict[tuple[int, Spelling], _Sum] = {}  # Of each column, for either decimal mark.
     for is_labeled, run in groupby(rows, has_label):
         if is_labeled:
             total = next(run)
         while not is_labeled and (some := list(islice(run, _BATCH_ROWS))):
-            for at, spelling in product(columns, AMOUNTS):
-                sums[at, spelling] = sums.get((at, spelling), 0) + _sum(some, at, spelling)
+            for place in product(columns, AMOUNTS):
+                sums.setdefault(place, _Sum()).add(_figures(some, *place))
         if total and sums:
-            return any(
-                math.isclose(_sum([total], *place), amount, rel_tol=_ROUNDING)
-                for place, amount in sums.items()
-            )
+            fitting = [
+                (place[0], above)
+                for place, above in sums.items()
+                if math.isclose(sum(_figures([total], *place)), above.amount, rel_tol=_ROUNDING)
+            ]
+            fit_all = {column for column, _ in fitting} == set(columns)
+            return fit_all or any(above.is_telling for _, above in fitting)
     return False
 
 
-def _sum(rows: list[Cells], column: int, spelling: Spelling) -> float:
-    """Return the sum of the cells with digits; NaN if one is no number in this spelling."""
+@dataclass
+class _Sum:
+    amount: float = 0
+    count: int = 0  # Of the figures that are not zero.
+
+    def add(self, figures: list[float]) -> None:
+        self.amount += sum(figures)
+        self.count += len(figures) - figures.count(0)
+
+    @property
+    def is_telling(self) -> bool:
+        """Zeros, a repeated year and the ranks 1, 2 and 3 fit by chance."""
+        return self.count > 1 and (self.count, self.amount) != (2, 3)
+
+
+def _figures(rows: list[Cells], column: int, spelling: Spelling) -> list[float]:
+    """Return the cells with digits as numbers; NaN if one is no number in this spelling."""
     cells = filter(DIGIT.search, filter(None, map(itemgetter(column), rows)))
     try:
-        return sum(map(float, map(spelling.standard, map(str.strip, cells))))
+        return list(map(float, map(spelling.standard, map(str.strip, cells))))
     except ValueError:
-        return math.nan
+        return [math.nan]

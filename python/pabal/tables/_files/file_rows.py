@@ -17,6 +17,7 @@ from pabal._rows.column_types import type_named
 from pabal._rows.json_values import from_json, to_json
 from pabal._rows.layout import MAX_COLUMNS
 from pabal._rows.type_names import inferred_type, is_real, widened
+from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import LineReader, Place, UnreadableText
 
 __all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json", "written"]
@@ -119,7 +120,7 @@ class JsonRows(FileRows):
             try:
                 if not (text := reader.text(line).strip(" \t\r\n\x1a\N{BYTE ORDER MARK}")):
                     continue
-                if reader.line == 1 and (text == "{" or re.match(r"\[\s*(\{|$)", text)):
+                if reader.line == 1 and (opens_document(text) or re.match(r"\[\s*\{", text)):
                     raise UnreadableText(
                         "the file is one JSON document: expected an object in each line"
                     )

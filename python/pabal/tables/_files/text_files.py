@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from decimal import Decimal
 from functools import cache
 from itertools import chain
@@ -21,11 +21,13 @@ from pabal._rows.layout import Layout
 from pabal.tables._files.csv_blocks import read_csv
 from pabal.tables._files.csv_rows import CsvFormat
 from pabal.tables._files.file_rows import JsonRows
+from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
 from pabal.tables._files.working_ahead import map_ahead
 from pabal.tables._frame_marks import marked
 from pabal.tables._writing.chunks import Chunk, Recipe, chunks_of_values, refusal
 
+_MAX_ARRAY_BYTES = 1 << 30
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 _NAMES: dict[object, str] = {
     **{given: kind.name for given, kind in OF_CLASS.items()},
@@ -42,13 +44,16 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
     form.check_format()
     check_encoding(encoding := options.get("encoding"))
     with _opened(path, encoding) as reader:
+        if reader.head.lstrip().startswith("["):  # A single line may have all rows of an array.
+            reader.max_line_bytes = _MAX_ARRAY_BYTES
         first = next(filter(None, (reader.text(line).strip() for line in reader.lines())), "")
         reader.seek(Place())
-        if first[:1] != "{" and not path.name.lower().removesuffix(".gz").endswith(_JSON_SUFFIXES):
+        is_named_json = path.name.lower().removesuffix(".gz").endswith(_JSON_SUFFIXES)
+        if not (is_named_json or first[:1] == "{" or opens_document(first)):
             yield from _chunks_of_csv(path, reader, form, recipe)
         elif others := options.keys() - {"encoding"}:
             raise TypeError(f"{min(others)} can only be given for a CSV file")
-        elif first == "{" or first[:1] == "[":
+        elif first[:1] == "[" or opens_document(first):
             document = from_json(_whole_text(reader), "the file")
             rows = document if isinstance(document, list) else [document]
             yield from list(chunks_of_values(rows, recipe))
@@ -65,9 +70,10 @@ def _whole_text(reader: LineReader) -> str:
 
 
 def _chunks_of_json(path: Path, reader: LineReader, recipe: Recipe) -> Iterator[Chunk]:
-    try:
+    count = None
+    with suppress(ValueError):
         count = sum(map(len, _json_objects(reader, recipe, most=1)))
-    except ValueError:  # Python names the line, or reads what the core leaves to it.
+    if count is None:  # Python names the line, or reads what the core leaves to it.
         for index, row in enumerate(JsonRows({}).all_rows(reader)):
             recipe.check_metadata(row)
             try:

@@ -27,6 +27,7 @@ __all__ = [
     "unpacked",
 ]
 
+_MAX_LINE_BYTES = 128 << 20
 _HEAD_BYTES = 4096
 _BLOCK_BYTES = 128 << 10
 _TEXT_BYTES = 512 << 10  # The memory for larger ones would not be used again, but mapped anew.
@@ -127,8 +128,14 @@ class LineReader:
         At its start.
     encoding : str, optional
         By default UTF-8, unless a byte order mark shows UTF-16 or UTF-32.
-    max_line_bytes : int
-        A longer line raises `UnreadableText`.
+    max_line_bytes : int, optional
+        The user's setting of this name; by default 128 MiB. A longer line raises `UnreadableText`
+        before the rest of it is read.
+
+    Attributes
+    ----------
+    head : str
+        The text with which the file starts; up to 4 KiB of it.
 
     Examples
     --------
@@ -139,7 +146,7 @@ class LineReader:
     """
 
     def __init__(
-        self, file: BufferedIOBase, encoding: str | None = None, max_line_bytes: int = 1 << 30
+        self, file: BufferedIOBase, encoding: str | None = None, max_line_bytes: int | None = None
     ) -> None:
         head = b""
         while len(head) < 4 and b"\n" not in head and (more := file.read1(_HEAD_BYTES)):
@@ -148,7 +155,9 @@ class LineReader:
             if re.match(signature, head):
                 raise UnreadableText(f"the file is {what}")
         self.encoding, mark = _encoding_of(head, encoding)
-        self.max_line_bytes = max_line_bytes
+        self.head = head[len(mark) :].decode(self.encoding, "ignore")
+        self.max_line_bytes = max_line_bytes or _MAX_LINE_BYTES
+        self._way_out = ": raise max_line_bytes" if max_line_bytes else ""
         self.is_line_open = False  # Whether the last line that was given has no line end.
         self._file = file
         self._read = file.read if file.seekable() else file.read1  # That does not wait for more.
@@ -271,11 +280,12 @@ class LineReader:
             if self._is_long(self._rest):
                 raise UnreadableText(
                     f"the line at byte {self._position} is too long, with more than "
-                    f"{self.max_line_bytes} bytes: raise max_line_bytes"
+                    f"{self.max_line_bytes} bytes{self._way_out}"
                 )
             if not has_more:
                 break
-            block = self._read(max(_BLOCK_BYTES, len(self._rest)))
+            room = self.max_line_bytes - len(self._rest)
+            block = self._read(_BLOCK_BYTES + max(0, min(len(self._rest), room)))
             self._rest, has_more = self._rest + block, bool(block)
         if is_complete and self._rest:
             line, self._rest, self.is_line_open = self._rest, b"", True

@@ -24,7 +24,7 @@ def refuse_export(
     if has_metadata(first):
         what = f"a topic's records, with their {', '.join(METADATA)}"
         way = "copy records with write(topic.read()), or export them with metadata=False"
-    elif first == ("topic", *METADATA, "value"):
+    elif first == ("topic", *METADATA, "value") and list(names)[6:] in ([], ["headers"]):
         what = "the records of a consumer, or those that `pabal consume --json` saves"
         way = (
             "copy records with write(topic.read()), or restore a file with "
