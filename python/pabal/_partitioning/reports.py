@@ -64,5 +64,5 @@ def _figure_of(part: Any) -> Any:
         part = part.flat[0]
     elif isinstance(part, list | tuple) and part:
         part = part[0]
-    figure = getattr(part, "figure", None)
+    figure: Any = getattr(part, "figure", None)
     return figure.figure if is_instance(figure, "matplotlib.figure", "FigureBase") else None

@@ -240,8 +240,8 @@ def compare(
     check_file_options(compare, options)
     if isinstance(partitions, Spread | Topic):
         if weight is not None or key_serializer is not None or options:
-            names = ", ".join(options) or "weight and key_serializer"
-            raise TypeError(f"for two topics, pass {names} to spread() of each")
+            given = ", ".join(options) or "weight and key_serializer"
+            raise TypeError(f"for two topics, pass {given} to spread() of each")
         return Comparison(*pairing_of(keys, partitions, key, consumers, assignor, group))
     if consumers or assignor or group:
         raise TypeError(
