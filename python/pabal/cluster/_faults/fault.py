@@ -24,7 +24,7 @@ _UNCOUNTED = ("cut_clients", "delay_clients", "cut_brokers", "delay_brokers", "d
 
 
 class NeverFiredError(AssertionError):
-    """No request has met a fault by the end of its block or test, which therefore proves nothing."""
+    """No request has met a fault by the end of its block or test, which thus proves nothing."""
 
     __module__ = "pabal.cluster"
 
