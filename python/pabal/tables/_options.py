@@ -88,8 +88,8 @@ class ReadOptions(HeadOptions, total=False):
     key_deserializer, value_deserializer : str or callable
         As for `pabal.Consumer`. ``"bytes"`` turns decoding off.
     on_error : "raise" or "skip"
-        What happens to a record that cannot be decoded, or does not fit its columns. Skipped
-        records are counted in a `RuntimeWarning`.
+        What happens to a record that cannot be decoded or judged by the filter, or does not fit
+        its columns. Skipped records are counted in a `RuntimeWarning`.
     timeout : timedelta, str or float
         How long to wait without progress; 30 seconds by default.
 

@@ -187,6 +187,29 @@ def test_a_dump_is_not_sent_as_values(run: Run, pabal_topic: pabal.Topic) -> Non
     assert run(f"produce {pabal_topic.name} --value-serializer json", dump) == "1 record\n"
 
 
+@pytest.mark.parametrize("document", [b'{\n "id": 1\n}', b'\n[{\n "id": 1\n}]', b'{"a": 1,\n"b": 2}'])
+def test_an_indented_document_is_not_sent_in_pieces(run, pabal_topic, document):
+    assert "--format lines" in run(f"produce {pabal_topic.name}", document, status=1)
+    assert len(pabal_topic) == 0
+    run(f"produce {pabal_topic.name} --format lines", document)
+    assert len(pabal_topic) == len(document.splitlines())
+
+
+@pytest.mark.parametrize("line", [b"[INFO] got {", b'{"id": 1', b"[1, 2]"])
+def test_other_lines_with_brackets_are_sent(run, pabal_topic, line):
+    assert run(f"produce {pabal_topic.name}", line) == "1 record\n"
+
+
+def test_a_filter_fails_the_command_unless_it_may_skip(run, pabal_topic):
+    pabal_topic.write([{"n": 2}, {"n": "many"}, {"m": 3}], partition=0)
+    line = f"consume {pabal_topic.name} --where"
+    assert "cannot judge" in run(f"{line} n>1", status=1)
+    assert run(f"{line} n>1 --on-error skip") == '{"n":2}\n'
+    assert "has the field 'k'" in run(f"{line} k>1 --on-error skip", status=1)
+    assert "has the field 'k'" in run(f"{line} k!=1 --follow", status=1)
+    assert run(f"{line} value.k>1") == ""
+
+
 def test_a_key_of_csv_keeps_its_bytes(run: Run, pabal_topic: pabal.Topic) -> None:
     run(f"produce {pabal_topic.name} -f csv --key bore", b"bore,share\n.22,.5\n")
     assert [(row.key, row.value) for row in pabal_topic] == [(".22", {"bore": ".22", "share": 0.5})]

@@ -167,7 +167,7 @@ def test_a_wait_outlasts_a_missing_column(orders: pabal.Topic) -> None:
             orders.write([{"cups": 9, "state": "paid"}])
         return cups
 
-    with pytest.raises(TimeoutError, match=r"The filter failed: .*state"):
+    with pytest.raises(pl.exceptions.ColumnNotFoundError, match="state"):
         orders.wait_for(where=is_paid, timeout=2)
     is_late = pl.col("cups").map_batches(pay, pl.Int64) == 9  # It arrives during the wait.
     assert orders.wait_for(where=is_late) == orders.assert_count(1, is_paid)

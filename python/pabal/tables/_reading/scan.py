@@ -68,6 +68,8 @@ class Scan:
         For each partition, the offset at which a later read continues. `commit` stores these.
     is_sequential : bool
         Whether a pass reads one partition after the other, even if there is a limit.
+    judges_names : bool
+        Whether a name in the filter that no record has is an error.
     """
 
     def __init__(
@@ -90,6 +92,7 @@ class Scan:
         self.offsets: OffsetSet | None = None
         self.rest: dict[int, int] = {}
         self.is_sequential = False
+        self.judges_names = True
         self.shows_progress = True
         self._skips = options.get("on_error") == "skip"
         self._login = login
@@ -239,9 +242,11 @@ class Scan:
         with closing(lists):
             yield lists
             # A limit may have stopped the reader before the first record that has a name.
-            while sieve.absent_names() and next(lists, None) is not None:
+            while self.judges_names and sieve.absent_names() and next(lists, None) is not None:
                 pass
-        sieve.check(skips=self._skips)
+        sieve.check_records(skips=self._skips)
+        if self.judges_names:
+            sieve.check_names()
         self._warn(*sieve.findings().notes)
         decoder.misfits.report()
 

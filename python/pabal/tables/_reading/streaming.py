@@ -49,11 +49,13 @@ class TopicStreams:
             }
             if any(new.values()) or not self._learned:
                 may_sample = self._trusts_samples and sum(map(len, new.values())) > _FEW_RECORDS
-                examples = examples_of(scan.within(new)) if sample and may_sample else None
+                part = scan.within(new)
+                part.judges_names = False  # The query does, by all records.
+                examples = examples_of(part) if sample and may_sample else None
                 if examples:
                     reader.learn(scan, examples)
                 if not (examples and is_fixed(reader.row_type)):
-                    reader.learn(scan.within(new))
+                    reader.learn(part)
             self._learned = {index: span.stop for index, span in scan.ranges.items() if span}
             return reader.copy_for(scan)
 

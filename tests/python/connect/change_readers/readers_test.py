@@ -159,8 +159,8 @@ def test_searches_waits_the_console_and_the_advice_see_the_same_rows(debezium):
     found = topic.search("price > 150", unwrap=True, limit=None)
     assert sorted(record.offset for record in found) == sorted(row.offset for row in dear)
     assert found[0].value.startswith(b'{"schema"')
-    with pytest.warns(RuntimeWarning, match="unwrap=True"):
-        assert topic.count("price > 150") == 0
+    with pytest.raises(ValueError, match="unwrap=True"):
+        topic.count("price > 150")
 
     viewer = Viewer(cluster.console())
 

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 import polars as pl
 import pytest
 
+from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroSerializer
 from pabal.search import FilterError
 from pabal.serializers import SerializationError
@@ -101,6 +102,13 @@ def test_a_limit_does_not_hide_the_record_that_has_a_name(pabal_topic):
     assert len(pabal_topic.read("celsius > 30 or fahrenheit > 86", limit=1)) == 1
 
 
+def test_new_records_may_lack_a_field_of_a_lazy_frame(topic):
+    topic.write([{"n": 1, "tip": 5}])
+    assert len(topic.scan_polars("tip > 0").collect()) == 1
+    topic.write([{"n": 2}])
+    assert len(topic.scan_polars("tip > 0").collect()) == 1
+
+
 def test_a_lazy_frame_is_refused_and_a_search_is_incomplete(orders):
     with pytest.raises((FilterError, pl.exceptions.ComputeError), match="amount"):
         orders.scan_polars("amuont > 100").collect()
@@ -156,10 +164,43 @@ def test_a_field_wins_over_the_part_of_the_record(pabal_topic):
     assert pabal_topic.count("'own' in value and offset >= 0") == 3
 
 
-def test_a_field_that_appears_late_makes_its_name_ambiguous(pabal_topic):
-    pabal_topic.write([{"n": 1}, {"n": 2, "offset": 7}], partition=0)
-    for read in READERS.values():
-        with pytest.raises(FilterError, match=r"write value\.offset for the field, or _offset"):
-            read(pabal_topic, "offset >= 0")
-    assert pabal_topic.count("value.offset >= 0") == 1
+@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize("step", [1], ids=["late"])
+def test_a_name_of_a_part_is_ambiguous_if_only_some_rows_have_the_field(pabal_topic, reader, step):
+    pabal_topic.write([{"n": 1}, {"n": 2, "offset": 7}][::step], partition=0)
+    with pytest.raises(FilterError, match=r"write value\.offset for the field, or _offset"):
+        READERS[reader](pabal_topic, "offset >= 0", on_error="skip")
+    assert READERS[reader](pabal_topic, "value.offset >= 0") == 1
     assert pabal_topic.count("_offset >= 0") == 2
+
+
+SCHEMAS = {
+    "AVRO": [
+        {"type": "record", "name": "Pay", "fields": fields}
+        for cents in [{"name": "cents", "type": "int"}]
+        for fields in ([cents], [cents, {"name": "tip", "type": ["null", "int"], "default": None}])
+    ],
+    "JSON": [
+        {"properties": {"cents": {"type": "integer"}}},
+        {"$ref": "#/$defs/pay", "$defs": {"pay": {"properties": {"cents": {}, "tip": {}}}}},
+    ],
+    "PROTOBUF": [
+        f'syntax = "proto3"; message Pay {{ int32 cents = 1; {more} }}'
+        for more in ("", "optional int32 tip = 2;")
+    ],
+}
+PAYLOADS = {"AVRO": b"\x0e", "JSON": b'{"cents": 7}', "PROTOBUF": b"\0\x08\x07"}
+
+
+@pytest.mark.parametrize("kind", SCHEMAS)
+def test_a_field_that_a_schema_knows_may_be_absent(cluster, topic, kind):
+    registry, subject = RegistryClient(cluster.registry().url), f"{topic.name}-value"
+    old, new = (one if kind == "PROTOBUF" else json.dumps(one) for one in SCHEMAS[kind])
+    value = b"\0" + registry.register(subject, old, schema_type=kind).id.to_bytes(4)
+    topic.write([value + PAYLOADS[kind]], value_serializer="bytes")
+    with pytest.raises(FilterError, match="field 'tip'"):
+        topic.count("tip > 0")
+    registry.register(subject, new, schema_type=kind)
+    assert (topic.count("tip > 0"), topic.count("cents == 7 or tip > 0")) == (0, 1)
+    with pytest.raises(FilterError, match="field 'fee'"):
+        topic.count("fee > 0")
