@@ -17,7 +17,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._host import watchdog
-from pabal._testing.function_call import command_for
+from pabal._host.function_call import command_for
 from pabal._testing.interruption import interrupting
 from pabal.cluster._cluster import Cluster, parts_of
 from pabal.cluster._environment import environment_without, usual_variables
