@@ -143,7 +143,7 @@ LINES = {
         "cluster.admin().elect_leaders()": "elect_leaders",
         "cluster.broker(0).address": "host port",
         "cluster.registry().url": "schema_registry schema_registry_url registry_url",
-        'def test_app(pabal_application): pabal_application(["python", "app.py"])': "run spawn",
+        'cluster.application(["python", "app.py"])': "run spawn",
         'cluster.lose_response("Produce")': "drop_response lose",
         'cluster.fail("Produce", error="NotEnoughReplicas")': "inject inject_fault fail_request",
     },

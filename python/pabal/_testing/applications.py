@@ -2,34 +2,28 @@
 
 from __future__ import annotations
 
-import os
-import shlex
-import shutil
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from pathlib import Path
 from typing import Literal, NamedTuple
 
 import pytest
 
-from pabal._base.arguments import GroupName, flag, named, whole
+from pabal._base.arguments import GroupName, flag, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._host import watchdog
-from pabal._host.function_call import command_for
 from pabal._testing.interruption import interrupting
 from pabal.cluster._cluster import Cluster, parts_of
 from pabal.cluster._environment import environment_without, usual_variables
 from pabal.cluster._faults.application import CLOSING_SECONDS, Application, supervisor_of
-from pabal.cluster._faults.instance import Program
+from pabal.cluster._faults.launching import Runnable, Word, program_of
 from pabal.cluster._faults.scenarios import Children
 from pabal.cluster._faults.second_instance import SecondInstance
 from pabal.cluster._faults.supervisor import ApplicationError, Supervisor
 
 __all__ = ["Applications"]
 
-_Word = str | os.PathLike[str]
 _NOTICING_SECONDS = 0.1  # For which a wait goes on after a failure, to see the last records.
 # For which a wait goes on after a normal end, and the rest of a test after a failure.
 _SETTLING_SECONDS = 2.0
@@ -105,10 +99,10 @@ class Applications:
 
     def __call__(
         self,
-        program: _Word | Sequence[_Word] | Callable[..., object],
+        program: Runnable,
         *arguments: object,
         env: Mapping[str, object] | None = None,
-        cwd: _Word | None = None,
+        cwd: Word | None = None,
         cluster: Cluster | None = None,
         user: str | None = None,
         restarts: int = 0,
@@ -157,19 +151,10 @@ class Applications:
         deploys, alone = None if deploys is None else flag(deploys, "deploys"), flag(alone, "alone")
         parts = parts_of(self._cluster if cluster is None else cluster)
         files = self._directory / str(len(self.started))
-        if callable(program):
-            command = command_for(program, arguments, files.with_suffix(".call"))
-            name = f"{getattr(getattr(program, 'func', program), '__name__', program)}()"
-        else:
-            command = _words(program, arguments)
-            name = shlex.join(command)
         settings = parts.logins.client_settings(user, "librdkafka")
         found = usual_variables(settings, self._registry_url if cluster is None else None)
-        environment = environment_without(self._shell_variables) | {"PYTHONUNBUFFERED": "1"} | found
-        environment |= {key: _word(value, f"env[{key!r}]") for key, value in (env or {}).items()}
-        launch = Program(
-            name, command, environment, Path(cwd or ".").absolute(), files.with_suffix(".log")
-        )
+        inherited = environment_without(self._shell_variables) | found
+        launch = program_of(program, arguments, inherited, env, cwd, files)
         application = Application(parts, launch, restarts)
         supervisor = supervisor_of(application)
         self._endings.callback(lambda: supervisor.close(self.grace))
@@ -335,19 +320,3 @@ class Applications:
         except ApplicationError as error:
             self._failure = error
             raise
-
-
-def _words(program: object, arguments: Sequence[object]) -> list[str]:
-    if isinstance(program, str) and not shutil.which(program):
-        program = shlex.split(program)
-    words = program if isinstance(program, list | tuple) else [program]
-    if not words:
-        raise ValueError("the command of an application must not be empty")
-    return [_word(one, "a word of a command") for one in (*words, *arguments)]
-
-
-def _word(value: object, name: str) -> str:
-    value = named(value)
-    if not isinstance(value, str | os.PathLike | int | float):
-        raise TypeError(f"{name} must be a string, a path or a number, not {value!r}")
-    return os.fsdecode(value) if isinstance(value, os.PathLike) else str(value)

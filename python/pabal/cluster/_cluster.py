@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
+from itertools import count
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Unpack
 
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
     from pabal._client.settings import SecuritySettings
     from pabal._console import Console
     from pabal.admin._backups import Backups
+    from pabal.cluster._faults import Application
+    from pabal.cluster._faults.launching import Runnable
     from pabal.registry._client import RegistryClient
 
 __all__ = ["Cluster", "parts_of"]
@@ -127,6 +130,7 @@ class Cluster(BaseCluster):
         timeout: Duration = 30.0,
     ) -> None:
         deadline = deadline_of(timeout)
+        self._copy_numbers = count(1)
         with reruns.replacing(self, port=port, folder=data_dir, has_data=True):
             self._backend = LocalBackend(
                 self, brokers, port, racks, isolation, data_dir, config, security, like_kafka
@@ -429,6 +433,55 @@ class Cluster(BaseCluster):
         2
         """
         _resizing.remove_controller(self._open(), broker_id, deadline_of(timeout))
+
+    def application(
+        self,
+        program: Runnable,
+        *arguments: object,
+        name: str | None = None,
+        env: Mapping[str, object] | None = None,
+        cwd: str | os.PathLike[str] | None = None,
+        user: str | None = None,
+        restarts: int = 0,
+    ) -> Application:
+        """Start a copy of your application in a child process, which ends with the cluster.
+
+        It finds the brokers in the variable ``KAFKA_BOOTSTRAP_SERVERS``. The result can be stopped,
+        killed and started again, and timelines mark these moments. If it fails by itself, its last
+        output is logged, and the cluster's waits raise `pabal.cluster.ApplicationError`.
+
+        Parameters
+        ----------
+        program : list of str, str, path or callable
+            A command, or a function at the top level of a module or script. A string is split into
+            words as by a shell, but no shell runs.
+        *arguments
+            Further words of the command, or the arguments of the function.
+        name : str, optional
+            Its name in timelines; by default ``"copy 1"``, ``"copy 2"`` and so on.
+        env : dict, optional
+            Variables besides those of this process, of which those of other clusters are left out.
+        cwd : path, optional
+            Its working directory.
+        user : str, optional
+            The user of a secured cluster whose login is put into the environment.
+        restarts : int
+            How often it is started again after it has failed by itself, as its container would be.
+
+        Examples
+        --------
+        >>> copy = cluster.application("printenv KAFKA_BOOTSTRAP_SERVERS")
+        >>> copy.wait()
+        >>> copy.output.strip() == cluster.bootstrap_servers
+        True
+        """
+        from pabal.cluster._applications import start_application
+
+        backend = self._open()
+        label = f"copy {next(self._copy_numbers)}" if name is None else text(name, "name")
+        return start_application(
+            backend, program, arguments, name=label, env=env, cwd=cwd, user=user, restarts=restarts
+        )
 
     # Observing
 

@@ -22,7 +22,7 @@ OWNED = {
     *("connect", "data_dir", "like_kafka", "clock", "listeners", "start", "rack", "racks"),
     *("add_broker", "remove_broker", "add_controller", "remove_controller"),
     *("controller", "controllers", "renew_certificate", "expire_certificate"),
-    *("timeline", "requests", "clear_requests", "faults", "heal", "before", "after"),
+    *("application", "timeline", "requests", "clear_requests", "faults", "heal", "before", "after"),
     *("fail", "lose_response", "delay_response", "shorten_fetches", "fill_disk"),
     *("disconnect", "cut_clients", "delay_clients", "partition", "delay"),
     *("rebalance", "expel", "fence", "time_out_transaction"),

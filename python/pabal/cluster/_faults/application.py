@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Self
 
@@ -29,9 +29,9 @@ class StillRunningError(TimeoutError):
 
 @guiding()
 class Application(Connected):
-    """A child process that the fixture ``pabal_application`` has started.
+    """A child process of `pabal.Cluster.application`, or of the fixture ``pabal_application``.
 
-    As a context manager, it ends with its block as it would with its test.
+    As a context manager, it ends with its block as it would with its cluster or its test.
 
     Examples
     --------
@@ -41,9 +41,19 @@ class Application(Connected):
     ...     assert application.output.strip() == pabal_cluster.bootstrap_servers
     """
 
-    def __init__(self, target: FaultTarget, program: Program, restarts: int = 0) -> None:
+    def __init__(
+        self,
+        target: FaultTarget,
+        program: Program,
+        restarts: int = 0,
+        *,
+        releases: bool = True,
+        on_event: Callable[[str], None] = lambda _: None,
+    ) -> None:
         self._program = program
-        self._supervisor = Supervisor(target, program, restarts)
+        self._supervisor = Supervisor(
+            target, program, restarts, releases=releases, on_event=on_event
+        )
         self._reported: Instance | None = None  # The test knows that this one has ended.
 
     @property
@@ -107,6 +117,17 @@ class Application(Connected):
         if last.has_failed:
             raise ApplicationError(self._report(f"{ending(last.status() or 0)} after SIGTERM"))
 
+    def start(self) -> None:
+        """Start the application again after its end. If it is running, this has no effect."""
+        if not self.is_running:
+            self._supervisor.start()
+
+    def restart(self, timeout: Duration = 30.0) -> None:
+        """`stop` the application and `start` it again, as a deployment does."""
+        __tracebackhide__ = True
+        self.stop(timeout)
+        self.start()
+
     def kill(self) -> None:
         """End the application and its own children with SIGKILL, and do not start it again.
 
@@ -117,7 +138,8 @@ class Application(Connected):
     def crash(self, groups: Iterable[GroupName] | None = None) -> bool:
         """Kill the application with SIGKILL and start it again; return False if it had ended.
 
-        Its members are removed and its transactions aborted, so the new process waits for neither.
+        In a test, its members are removed and its transactions aborted, so the new process waits
+        for neither. Those of `pabal.Cluster.application` stay until they time out.
 
         Parameters
         ----------

@@ -25,6 +25,8 @@ class ApplicationError(RuntimeError):
 class Supervisor:
     """The processes of an application. It has no thread: each call of `status` looks after them.
 
+    With ``releases``, the members and transactions of an ended process are removed at once.
+
     Attributes
     ----------
     main : Instance
@@ -45,7 +47,16 @@ class Supervisor:
         The cause of each failure in this test.
     """
 
-    def __init__(self, target: FaultTarget, program: Program, restarts: int) -> None:
+    def __init__(
+        self,
+        target: FaultTarget,
+        program: Program,
+        restarts: int,
+        *,
+        releases: bool,
+        on_event: Callable[[str], None],
+    ) -> None:
+        self._releases, self._on_event = releases, on_event
         self.target = target
         self.program = program
         self._allowed_restarts = restarts
@@ -67,10 +78,12 @@ class Supervisor:
 
     def start(self) -> None:
         """Start the application for the first time, or after `close`."""
-        self.main = self._new_instance()
-        self._restarts = self._allowed_restarts
-        self.is_stopped = False
-        self.ended: float | None = None
+        with self._lock:
+            self.main = self._new_instance()
+            self._restarts = self._allowed_restarts
+            self.is_stopped = False
+            self.ended: float | None = None
+        self._on_event("started")
 
     def status(self) -> int | None:
         """The exit status. An instance that has ended is replaced here, if it should be."""
@@ -144,6 +157,8 @@ class Supervisor:
             if not self.is_stopped:
                 is_joining = self._has_lost_member and not self.main.memberships()
                 self._was_restarting = self.main.is_terminated or is_joining
+            if not self.is_stopped and self.main.status() is None:
+                self._on_event("got SIGTERM" if grace else "was killed")
             self.is_stopped = True
             for instance in (self.main, *self._others):
                 if grace:
@@ -164,6 +179,7 @@ class Supervisor:
     def note(self, instance: Instance, event: str) -> None:
         """Add to `events`."""
         self.events.append((since_1970(), instance.pid, event))
+        self._on_event(event)
 
     def _take_restart(self, status: int) -> bool:
         if self.extra_restarts and (status or self.restarts_always):
@@ -194,7 +210,8 @@ class Supervisor:
 
     def _release(self, instance: Instance) -> None:
         try:
-            instance.release()
+            if self._releases:
+                instance.release()
         except (PabalError, TimeoutError, RuntimeError) as error:
             self._log(f"its members and transactions stay until they time out: {error}")
 
