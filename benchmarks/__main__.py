@@ -24,6 +24,7 @@ TABLES_WITH_OPTIONS = {
     "cliffs": "cliffs.sweep",
     "console": "console",
     "coordinators": "coordinators",
+    "experiments": "experiments.trials",
     "scrape": "scrape",
     "damage": "damage",
     "sick": "sick",

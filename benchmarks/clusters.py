@@ -28,6 +28,7 @@ class Cluster(Protocol):
     def pids(self) -> list[int]: ...
     def kill(self, broker: int) -> None: ...
     def stop(self, broker: int) -> None: ...
+    def start(self, broker: int) -> None: ...
     def controller(self) -> int: ...
     def close(self) -> None: ...
 
@@ -37,8 +38,12 @@ class Pabal:
 
     name = "pabal"
 
-    def __init__(self, config: Mapping[str, str] | None = None) -> None:
-        self._cluster = pabal.Cluster(brokers=BROKERS, isolation="process", config=config)
+    def __init__(
+        self, config: Mapping[str, str] | None = None, *, like_kafka: bool = False
+    ) -> None:
+        self._cluster = pabal.Cluster(
+            brokers=BROKERS, isolation="process", config=config, like_kafka=like_kafka
+        )
 
     @property
     def bootstrap_servers(self) -> str:
@@ -62,6 +67,9 @@ class Pabal:
 
     def stop(self, broker: int) -> None:
         self._cluster.broker(broker).stop()
+
+    def start(self, broker: int) -> None:
+        self._cluster.broker(broker).start()
 
     def controller(self) -> int:
         return self._cluster.controller().id
@@ -131,6 +139,10 @@ class Kafka:
 
     def stop(self, broker: int) -> None:
         self._nodes[broker].stop()
+
+    def start(self, broker: int) -> None:
+        self._nodes[broker].start()
+        self._nodes[broker].wait(self._ports[broker], PATIENCE)
 
     def controller(self) -> int:
         described = self._kafka.tool(

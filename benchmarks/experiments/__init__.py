@@ -1,0 +1,1 @@
+"""The same experiments on a cluster that is ``like_kafka``, and on Apache Kafka."""
