@@ -17,14 +17,9 @@ from pabal._base.authors import Ends
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._client import requests as _requests
-from pabal._testing.contents import (
-    read_contents,
-    read_ends,
-    remove_leftovers,
-    restore_groups,
-    restore_topics,
-)
+from pabal._testing.contents import read_contents, remove_leftovers, restore_groups, restore_topics
 from pabal._testing.journal import Journal, listed
+from pabal._testing.log_ends import LogEnds
 from pabal._testing.membership import restore_membership, voters_of
 from pabal._testing.metadata_log import Changes, MetadataLog
 from pabal._testing.programs import Programs
@@ -81,11 +76,10 @@ class Baseline:
         # repair.
         self._unread: dict[Hashable, State] = {}
         self._repeated: dict[Hashable, list[str]] = {}  # The topics of fixtures that ended early.
+        self._log_ends = LogEnds(self.parts)
         self._ends: dict[Hashable, Ends] = {}  # Before each fixture that is being set up.
         with self._noting_failure():
             self._new = self._read(None)
-            if self.cluster.topics():  # They come from a backup.
-                self.parts.authors.add_fixture(self, {}, read_ends(cluster))
         self.parts.call_before_advance(self._save_records)
         self.begin_test()
 
@@ -116,7 +110,7 @@ class Baseline:
                 for name in self._repeated.pop(fixture, ()):
                     with suppress(errors.UnknownTopicOrPartitionError):
                         self.cluster.delete_topic(name, force=True)
-                self._ends[fixture] = read_ends(self.cluster)
+                self._ends[fixture] = self._log_ends.read()
                 return self._read(None)
         return self._expected()
 
@@ -134,7 +128,7 @@ class Baseline:
                 self._changes[fixture] |= {Key("created", name): True for name in self._created()}
                 authors = self.parts.authors
                 before = self._ends.pop(fixture, authors.test_starts)
-                authors.add_fixture(fixture, before, read_ends(self.cluster))
+                authors.add_fixture(fixture, before, self._log_ends.read())
             if self._saves_records:
                 self._save_records()
 
@@ -164,7 +158,8 @@ class Baseline:
                 self._restore(applications, fresh=fresh)
                 if fresh or was_moved:
                     self._restore_contents(fresh=fresh)
-                self.parts.authors.begin_test(read_ends(self.cluster))
+                # The records of an open transaction belong to the test in which they appear.
+                self.parts.authors.begin_test(self._log_ends.read(committed=True))
         self.parts.fault_table.start_anew()
         self.begin_test()
 

@@ -7,8 +7,6 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 
 from pabal import errors
-from pabal._base.arguments import LOG_END
-from pabal._base.authors import Ends
 from pabal._client import requests
 from pabal._protocol.descriptions import GroupMember, TopicPartition
 from pabal._testing.coordinators import remove_group
@@ -16,25 +14,10 @@ from pabal._testing.state import Key, State, of_kind
 from pabal._testing.topics import SavedTopic
 from pabal.cluster._cluster import Cluster, parts_of
 
-__all__ = ["read_contents", "read_ends", "remove_leftovers", "restore_groups", "restore_topics"]
+__all__ = ["read_contents", "remove_leftovers", "restore_groups", "restore_topics"]
 
 # The topics in which registries, workers and stream programs keep what they also hold in memory.
 _SERVICE_STATE = re.compile(r"_.*|connect-.*|.*-(changelog|repartition|program)")
-_ANSWER_SECONDS = 5.0
-
-
-def read_ends(cluster: Cluster) -> Ends:
-    """The log end offsets of all topics, without waiting for a partition that has no leader."""
-    client = parts_of(cluster).admin().without_retries(_ANSWER_SECONDS)
-    topics = [topic for topic in requests.topics.describe_all(client) if not topic.internal]
-    ids = {topic.name: topic.id for topic in topics}
-    leaders = {
-        TopicPartition(topic.name, one.index): one.leader
-        for topic in topics
-        for one in topic.partitions
-    }
-    ends = requests.offsets.at(client, leaders, LOG_END, leaders=leaders).found
-    return {(ids[name], index): end for (name, index), end in ends.items() if end}
 
 
 def read_contents(cluster: Cluster, is_of_fixture: Callable[[Key], bool]) -> State:
