@@ -51,7 +51,7 @@ class Counts(NamedTuple):
 
 def table_of(data: Any) -> Table | None:
     """Return the data as a table, or None if it is not one that lies in memory."""
-    if isinstance(data, list | tuple) and data and all(isinstance(row, Mapping) for row in data):
+    if isinstance(data, list | tuple) and _are_dicts(data):
         names = [name for name in dict.fromkeys(chain(*data)) if isinstance(name, str)]
         return Table(names, len(data), lambda name, at: [row.get(name) for row in data[at]])
     columns = _columns_of(data)
@@ -59,6 +59,12 @@ def table_of(data: Any) -> Table | None:
         return None
     length = len(next(iter(columns.values())))
     return Table(list(columns), length, lambda name, at: key_items(columns[name][at], None))
+
+
+def _are_dicts(rows: Sequence[object]) -> bool:
+    if not rows or not isinstance(rows[0], Mapping):
+        return False
+    return all(issubclass(kind, Mapping) for kind in set(map(type, rows)))
 
 
 def _columns_of(data: Any) -> dict[str, Any]:

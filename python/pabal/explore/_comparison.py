@@ -20,7 +20,7 @@ from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
 from pabal._partitioning.differences import Differences
-from pabal._partitioning.distribution import Spread, spread_of
+from pabal._partitioning.distribution import Spread, plan_of, spread_of
 from pabal._partitioning.fonts import make_readable
 from pabal._partitioning.key_counts import key_text
 from pabal._partitioning.key_sources import Key, Weight, tally_of
@@ -160,7 +160,8 @@ class Comparison:
     def _repr_html_(self) -> str:
         subjects = [self._subject]
         if self.verdict:
-            subjects = [one._filling().subject for one in self.spreads.values()]
+            sides = (plan_of(one).placed for one in self.spreads.values())
+            subjects = [subject_of(side) for side in sides if side]
         first, *others = map(escaped, [self._headline(), *self.verdict[1:], *subjects])
         text = "".join(f"<p>{one}</p>" for one in [f"<b>{first}</b>", *others] if one)
         return in_page(text + html_table("", self._columns(), self._rows()))
