@@ -65,7 +65,8 @@ def read_dead_letters(
     previous: DeadLetters | None = None,
 ) -> DeadLetters:
     """Read the topics for dead letters, except those that are as in the ``previous`` reading."""
-    client, counts, unknown, read_bytes = monitor(admin, timeout), {}, list[str](), 0
+    client, unknown, read_bytes = monitor(admin, timeout), list[str](), 0
+    counts: dict[object, list[Waiting]] = {}
     names = _topics_of(client, layout, groups)
     related = {*names, *map(topics.of_receipts, names)}
     leaders = {at: leader for at, leader in layout.leaders.items() if at.topic in related}
