@@ -327,6 +327,21 @@ def test_a_changed_field_is_previewed_before_it_is_reset_to(page, cluster):
     assert cluster.admin().list_group_offsets("billing") == {("orders", 0): 1}
 
 
+def test_no_list_of_the_search_is_cut_off(page, cluster):
+    cluster.create_topic("orders")
+    visit(page, cluster.console(), "topics/orders/records")
+    expect(page.get_by_label("Debezium")).to_be_visible()
+    lacking = """lists => lists.map(list => {
+        const copy = list.cloneNode(true);
+        copy.style.cssText = "position: absolute; width: auto; max-width: none";
+        list.after(copy);
+        const pixels = copy.offsetWidth - list.offsetWidth;
+        copy.remove();
+        return pixels;
+    })"""
+    assert max(page.locator("[data-go] select").evaluate_all(lacking)) <= 0
+
+
 def test_a_lost_answer_is_not_taken_for_a_failure(page, cluster):
     visit(page, cluster.console(), "topics")
     page.route("**/action", lambda route: (route.fetch(), route.abort()), times=1)
