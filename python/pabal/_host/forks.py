@@ -9,7 +9,9 @@ import os
 import socket
 import weakref
 
-__all__ = ["keep_from_children"]
+from pabal._base.loaded import loaded
+
+__all__ = ["fork_server_pid", "keep_from_children"]
 
 
 _kept: weakref.WeakSet[socket.socket] = weakref.WeakSet()
@@ -24,6 +26,12 @@ def keep_from_children[S: socket.socket](own: S) -> S:
     """
     _kept.add(own)
     return own
+
+
+def fork_server_pid() -> int:
+    """Return the process id of the fork server of `multiprocessing`, or 0 if it has not started."""
+    server = loaded("multiprocessing.forkserver", "_forkserver")
+    return getattr(server, "_forkserver_pid", None) or 0
 
 
 def _let_go() -> None:

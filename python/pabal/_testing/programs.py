@@ -8,7 +8,7 @@ from collections.abc import Collection, Hashable, Iterator
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
-from pabal._base.loaded import loaded
+from pabal._host.forks import fork_server_pid
 from pabal._host.watchdog import start_time
 
 __all__ = ["Programs"]
@@ -46,8 +46,7 @@ class Programs:
         before, now = self._before.pop(fixture, self._first), _Running.now()
         threads, processes = now.threads - before.threads, now.processes - before.processes
         # Whoever first needs the fork server starts it, but it forks the processes of tests, too.
-        server = loaded("multiprocessing.forkserver", "_forkserver")
-        processes.discard(getattr(server, "_forkserver_pid", 0))
+        processes.discard(fork_server_pid())
         self._threads[fixture] = [each for each in threads if not each.name.startswith("pabal")]
         self._processes[fixture] = {(process, start_time(process)) for process in processes}
 
