@@ -5,7 +5,6 @@ A table, its filter and its export all take their records from the same `Lens`.
 
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -19,16 +18,9 @@ from pabal._rows.unwrapping import Unwrapper, replaced, with_message
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.tables._search.declarations import Declarations
 from pabal.tables._search.decoding import decoder_for
+from pabal.tables._search.filled_deletes import DELETE_MARK, IS_DELETE, with_marks
 from pabal.tables._search.language import parse
 from pabal.tables._search.terms import (
-    NULL,
-    VALUE,
-    Term,
-    all_of,
-    any_of,
-    call,
-    constant,
-    optional,
     paths_in,
 )
 from pabal.tables._search.topic_search import Rewritten
@@ -36,10 +28,6 @@ from pabal.tables._search.topic_search import Rewritten
 __all__ = ["CHANGES", "Lens"]
 
 CHANGES = {"": "Rows", "envelopes": "Envelopes"}
-
-_DELETE_MARK = "pabal.console.delete"  # A header that only a filter sees.
-_IS_DELETE = call("is_null", VALUE)
-_IS_FILLED = optional(call("has_header", value=_DELETE_MARK.encode()))
 
 
 class Lens:
@@ -51,7 +39,7 @@ class Lens:
     def __init__(self, topic: str, registry: RegistryClient | None, changes: str = "") -> None:
         self.decoder = decoder_for(topic, registry)
         self._unwrapper = None if changes else Unwrapper(registry)
-        self._deletes = FilteringSieve(_IS_DELETE, False, [], Declarations([], topic, None, False))
+        self._deletes = FilteringSieve(IS_DELETE, False, [], Declarations([], topic, None, False))
 
     def shown(self, record: Record) -> Record:
         """Return a record as a table shows it."""
@@ -73,7 +61,7 @@ class Lens:
             return {"where": Rewritten(term, partial(_rewritten, _without_schemas))}
         if term is None or not paths_in(term):
             return {"where": condition, "unwrap": True}
-        return {"where": Rewritten(_with_marks(term), self._fill_deletes), "unwrap": True}
+        return {"where": Rewritten(with_marks(term), self._fill_deletes), "unwrap": True}
 
     def _fill_deletes(self, records: RecordList) -> RecordList:
         """Give each delete the fields of its key, so that ``id == 3`` finds a row's end too."""
@@ -89,33 +77,12 @@ class Lens:
             decoded = self.decoder.decode(record, "key") if self.decoder else None
             key = decoded.json if decoded else record.key or b""
             fields = key if key.startswith(b"{") and from_json(key) else fields
-        return (record.key, fields, [*record.headers, (_DELETE_MARK, b"")]) if fields else None
+        return (record.key, fields, [*record.headers, (DELETE_MARK, b"")]) if fields else None
 
 
 def _rewritten(change: Callable[[Record], Message | None], records: RecordList) -> RecordList:
     messages = {index: new for index, record in enumerate(records) if (new := change(record))}
     return replaced(records, messages) if messages else records
-
-
-def _with_marks(term: Term) -> Term:
-    """Return a condition for which the fields that a filled delete lacks are unknown, as in SQL.
-
-    Otherwise ``city != "Seoul"`` would find the deletes of the rows in Seoul.
-    """
-    if term == _IS_DELETE:
-        return any_of([term, _IS_FILLED])
-    term = replace(term, _arguments=tuple(map(_with_marks, term._arguments)))
-    if term._function == "is_null" and paths_in(term):
-        return all_of([term, _unless_filled(constant(True))])
-    if term._function == "fill_null" and paths_in(term):
-        compared, fallback = term._arguments
-        return call("fill_null", compared, _unless_filled(fallback))
-    return term
-
-
-def _unless_filled(condition: Term) -> Term:
-    """Return a condition that is null for a filled delete."""
-    return any_of([all_of([_IS_FILLED, NULL]), all_of([call("not", _IS_FILLED), condition])])
 
 
 def _without_schemas(record: Record) -> Message | None:
