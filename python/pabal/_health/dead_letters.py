@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal._base.plurals import counted
@@ -103,8 +104,11 @@ def read_dead_letters(
 def _topics_of(client: Client, layout: Layout, groups: Groups) -> list[str]:
     """Return the topics that have a default name for dead letters, or that a queue names."""
     queues = [name for name, one in groups.groups.items() if one.description.type == "share"]
-    settings = requests.configs.values(client, "group", queues, [topics.GROUP_SETTING]).found
-    named = {own.get(topics.GROUP_SETTING) for own in settings.values()}
+    named: set[str | None] = set()
+    if queues:  # Brokers without queues may lack the settings of groups.
+        with suppress(KafkaError):  # A queue's topic nearly always has the default prefix.
+            settings = requests.configs.values(client, "group", queues, [topics.GROUP_SETTING])
+            named = {own.get(topics.GROUP_SETTING) for own in settings.found.values()}
     return [name for name in layout.topics if name in named or topics.has_default_name(name)]
 
 

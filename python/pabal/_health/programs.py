@@ -53,6 +53,9 @@ def read_programs(
         if name.endswith(SUFFIX) and len(topic.partitions) <= 2
     }
     for program, topic in candidates.items():
+        if any(one.leader < 0 for one in topic.partitions):  # A search would wait in vain.
+            unread[program] = f"a partition of {topic.name} has no leader"
+            continue
         try:
             # Any topic may be named like a program's, and be large, so its newest record decides.
             if topic.id not in verdicts and (record := last(topic.name)):

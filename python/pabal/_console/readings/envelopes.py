@@ -20,9 +20,7 @@ from pabal.tables._search.declarations import Declarations
 from pabal.tables._search.decoding import decoder_for
 from pabal.tables._search.filled_deletes import DELETE_MARK, IS_DELETE, with_marks
 from pabal.tables._search.language import parse
-from pabal.tables._search.terms import (
-    paths_in,
-)
+from pabal.tables._search.terms import paths_in
 from pabal.tables._search.topic_search import Rewritten
 
 __all__ = ["CHANGES", "Lens"]
