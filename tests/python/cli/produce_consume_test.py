@@ -187,7 +187,9 @@ def test_a_dump_is_not_sent_as_values(run: Run, pabal_topic: pabal.Topic) -> Non
     assert run(f"produce {pabal_topic.name} --value-serializer json", dump) == "1 record\n"
 
 
-@pytest.mark.parametrize("document", [b'{\n "id": 1\n}', b'\n[{\n "id": 1\n}]', b'{"a": 1,\n"b": 2}'])
+@pytest.mark.parametrize(
+    "document", [b'{\n "id": 1\n}', b'\n[{\n "id": 1\n}]', b'{"a": 1,\n"b": 2}']
+)
 def test_an_indented_document_is_not_sent_in_pieces(run, pabal_topic, document):
     assert "--format lines" in run(f"produce {pabal_topic.name}", document, status=1)
     assert len(pabal_topic) == 0
