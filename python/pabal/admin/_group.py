@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from typing import Any, Self
 
 from pabal._base.arguments import (
@@ -48,10 +49,18 @@ SHARE_COLUMNS = (
 )
 _UNKNOWN = "\N{EN DASH}"
 
-# The open ``with`` blocks of groups, from the outermost, and the offsets that each will commit.
-_blocks: ContextVar[tuple[tuple[Group, dict[TopicPartition, int]], ...]] = ContextVar(
-    "pabal_group_blocks", default=()
-)
+
+@dataclass(frozen=True)
+class Block:
+    """An open ``with`` block of a group: what it will commit, and the filter that has read it."""
+
+    group: Group
+    offsets: dict[TopicPartition, int] = field(default_factory=dict)
+    filters: dict[TopicPartition, object] = field(default_factory=dict)
+
+
+# The open blocks, from the outermost.
+_blocks: ContextVar[tuple[Block, ...]] = ContextVar("pabal_group_blocks", default=())
 
 
 @guiding()
@@ -62,7 +71,8 @@ class Group(GroupHandle):
     whose start offsets take the place of committed offsets.
 
     In a ``with`` block of the group, `Topic.read` and the frames take it as ``group=``. The block
-    commits what they have read, unless it ends with an exception.
+    commits what they have read, unless it ends with an exception. Its reads of one topic must have
+    the same filter, because the records that a filter leaves out count as read.
 
     Examples
     --------
@@ -443,15 +453,15 @@ class Group(GroupHandle):
         return requests.groups.describe(self._admin().within(timeout), self._id)
 
     def __enter__(self) -> Self:
-        _blocks.set((*_blocks.get(), (self, {})))
+        _blocks.set((*_blocks.get(), Block(self)))
         return self
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:
         blocks = list(_blocks.get())
-        _, offsets = blocks.pop(max(at for at, (group, _) in enumerate(blocks) if group is self))
+        block = blocks.pop(max(at for at, one in enumerate(blocks) if one.group is self))
         _blocks.set(tuple(blocks))
         if kind is None:
-            requests.group_offsets.commit(self._admin(), self._id, offsets)
+            requests.group_offsets.commit(self._admin(), self._id, block.offsets)
 
     def __repr__(self) -> str:
         return f"<pabal.Group {self._id!r}>"
@@ -529,11 +539,11 @@ def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 
 
-def offsets_of_block(client: Client, group_id: str) -> dict[TopicPartition, int] | None:
-    """Return the offsets that the group's ``with`` block will commit; None outside of one."""
-    for group, offsets in _blocks.get():
-        if group.id == group_id and _is_same_cluster(group._admin(), client):
-            return offsets
+def block_of(client: Client, group_id: str) -> Block | None:
+    """Return the group's open ``with`` block; None outside of one."""
+    for block in _blocks.get():
+        if block.group.id == group_id and _is_same_cluster(block.group._admin(), client):
+            return block
     return None
 
 

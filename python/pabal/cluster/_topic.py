@@ -741,6 +741,7 @@ class Topic(TopicHandle):
             from pabal.tables._reading.frame_reading import FrameReader  # It needs pyarrow.
 
             scan = self._scan(None, options)
+            scan.bookmark.where = where
             FrameReader(scan, where=where).narrow(scan)
             return scan
         self._complete(options)
@@ -901,6 +902,7 @@ class Topic(TopicHandle):
         columns, schema = options.pop("columns", None), options.pop("schema", None)
         metadata = options.pop("metadata", True)
         scan = self._scan(None if is_of_polars(where) else where, options)
+        scan.bookmark.where = where
         expression = where if is_of_polars(where) else None
         return FrameReader(scan, self._written, columns, schema, metadata, expression), scan
 

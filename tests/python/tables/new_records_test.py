@@ -1,5 +1,8 @@
 """Reads that continue where the last one has ended."""
 
+import copy
+import json
+import pickle
 import random
 from contextlib import suppress
 from typing import Any
@@ -10,6 +13,7 @@ import pytest
 from pabal import Cluster, Topic
 from pabal.errors import OffsetOutOfRangeError
 from pabal.serializers import SerializationError
+from pabal.streams import col
 from support.seed import SEED
 
 
@@ -111,3 +115,43 @@ def test_no_gap_is_passed_in_silence(topic: Topic) -> None:
         topic.read(positions={}, until="1h")
     with pytest.raises(TypeError, match="neither group nor positions"):
         topic.tail(positions={})
+
+
+def test_positions_know_a_topic_that_was_created_anew(cluster, topic):
+    positions = {}
+    topic.write(["a", "b"])
+    topic.read(positions=positions)
+    assert json.loads(json.dumps(positions)) == {"0": 2}
+    assert type(pickle.loads(pickle.dumps(positions))[0]) is int
+    for values in ["w", "x", "y"], ["z"]:
+        topic = cluster.create_topic(topic.name, replace=True)
+        topic.write(values)
+        assert topic.count(positions=copy.deepcopy(positions)) == len(values)
+        assert [topic.read(positions=positions).values for _ in range(2)] == [values, []]
+
+
+@pytest.mark.parametrize(
+    "filter_of",
+    [
+        lambda n: {"where": f"n == {n}"},
+        lambda n: {"where": pl.col("n") == n},
+        lambda n: {"where": col("n") == n},
+        lambda n: {"where": lambda row: row["n"] == n},
+        lambda n: {"key": n},
+    ],
+)
+@pytest.mark.parametrize("method", ["read", "to_polars", "count"])
+def test_a_block_has_one_filter_for_a_topic(cluster, topic, filter_of, method):
+    topic.write([{"n": 1}, {"n": 2}], key="n")
+    with cluster.group(topic.name) as group:
+        assert [len(topic.read(**filter_of(1), group=group)) for _ in range(2)] == [1, 0]
+        for other in filter_of(2), {}:
+            with pytest.raises(ValueError, match="another filter in this block"):
+                getattr(topic, method)(**other, group=group)
+
+
+def test_each_partition_may_have_its_own_filter(cluster, wide):
+    for partition in range(2):
+        wide.write([{"n": 0}, {"n": 1}], partition=partition)
+    with cluster.group(wide.name) as group:
+        assert [len(wide.read(f"n == {at}", partition=at, group=group)) for at in (0, 1)] == [1, 1]

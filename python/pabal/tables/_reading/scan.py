@@ -97,7 +97,7 @@ class Scan:
         self._skips = options.get("on_error") == "skip"
         self._login = login
         self._admin = admin
-        self._bookmark = bookmark = Bookmark(topic, admin, options)
+        self.bookmark = bookmark = Bookmark(topic, admin, options, where)
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._unchanged: UnchangedValues | None = None
@@ -121,7 +121,7 @@ class Scan:
 
     def rows(self, *, backwards: bool = False) -> Generator[Row]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
-        if backwards and self._bookmark.is_used:
+        if backwards and self.bookmark.is_used:
             raise TypeError("tail() takes neither group nor positions: use read() or head()")
         decoder, self.rest = self.decoder(), {}
         with self._chosen(is_merged=True, backwards=backwards) as lists:
@@ -201,7 +201,7 @@ class Scan:
 
         Call this only once the result is complete, so that a failed read is repeated.
         """
-        self._bookmark.store(self.rest)
+        self.bookmark.store(self.rest)
 
     def locate(self) -> None:
         """Look up `ranges` without reading any record."""
@@ -361,7 +361,7 @@ class Scan:
                     self._warn(*reader.notes())
 
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
-        firsts = self._firsts | self._bookmark.load()
+        firsts = self._firsts | self.bookmark.load(partitions)
         ends = reader.ends(partitions)
         ranges = reader.ranges(ends, *self._bounds)
         log_starts = reader.offsets(firsts.keys() & ranges.keys(), LOG_START)
