@@ -13,13 +13,14 @@
 #include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/pending_call.h"
-#include "bindings/loop_end.h"
+#include "bindings/loop_watch.h"
 #include "bindings/reader.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "bindings/watched_list.h"
+#include "bindings/watched_steps.h"
 #include "embedded/consumer.h"
 #include "embedded/notice.h"
 #include "embedded/producer.h"
@@ -261,6 +262,16 @@ public:
     void finish_before(const Place& place, std::int64_t offset) {
         const auto lock = locked();
         records_->unfinished(lock).finish_before(records_->find(lock, named(place)), offset);
+    }
+    // Returns the first unfinished offsets of a holder.
+    std::map<Place, std::int64_t> unfinished(Holder holder) {
+        std::map<Place, std::int64_t> out;
+        const auto lock = locked();
+        for (const auto& [partition, offset] : records_->unfinished(lock).first_offsets(holder)) {
+            if (offset >= partition->position) continue;
+            out[{*partition->topic, partition->partition.value()}] = offset;
+        }
+        return out;
     }
     // Goes back to the unfinished records of one holder, or of all.
     void take_back(std::optional<Holder> holder) {
@@ -703,7 +714,8 @@ void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     bind_record_sieve(module);
-    bind_loop_end(module);
+    bind_loop_watch(module);
+    bind_watched_steps(module);
     bind_watched_list(module);
     module.def("count_signals", [] {
         auto counts = embedded::count_signals();
@@ -737,6 +749,7 @@ void bind_consumer(py::module_& module) {
         .def("finish", &Consumer::finish)
         .def("finish_before", &Consumer::finish_before)
         .def("finished", &Consumer::finished, py::arg("since") = 0)
+        .def("unfinished", &Consumer::unfinished)
         .def("take_back", &Consumer::take_back)
         .def("changes", &Consumer::changes)
         .def("wait", &Consumer::wait)

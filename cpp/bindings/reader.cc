@@ -51,7 +51,7 @@ public:
         // Only a plain int takes the fast path. Python converts or refuses any other limit.
         const long most =
             PyLong_CheckExact(limit.ptr()) ? PyLong_AsLongAndOverflow(limit.ptr(), &overflow) : 0;
-        if (most > 0 && !may_last_poll_have_failed() && source_->ask_for_more(holder_, caller)) {
+        if (most > 0 && !has_last_poll_failed() && source_->ask_for_more(holder_, caller)) {
             const py::list list = begin_list();
             source_->await_records(holder_, deadline, static_cast<std::size_t>(most), list,
                                    [this] { mark_signals(); });
@@ -67,9 +67,9 @@ private:
         static PyObject* const name = PyUnicode_InternFromString("polled");
         return name;
     }
-    bool may_last_poll_have_failed() const {
+    bool has_last_poll_failed() const {
         const py::object polled = py::getattr(holders_, polled_name());
-        return !polled.is_none() && may_have_failed(polled);
+        return !polled.is_none() && has_failed_loop(polled);
     }
     // Returns an empty list, which replaces that of the last poll.
     py::list begin_list() {

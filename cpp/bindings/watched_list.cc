@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <memory>
+#include <new>
+#include <utility>
 
 #include "bindings/direct_calls.h"
-#include "bindings/loop_end.h"
-#include "bindings/released.h"
+#include "bindings/loop_watch.h"
 
 namespace py = pybind11;
 
@@ -16,81 +18,84 @@ namespace {
 
 struct WatchedList {
     PyListObject list;
-    PyObject* thread;          // The thread that began the latest loop; null before the first.
+    LoopWatch* watch;          // Owned; null before its first use.
+    unsigned long thread;      // The id of the thread that began the latest loop, or 0.
     Py_ssize_t reached_count;  // How many items the furthest loop has taken.
-    bool may_have_failed;
 };
 
 struct WatchedLoop {
     PyObject base;
     WatchedList* list;  // Null after the end.
     Py_ssize_t index;
+    std::shared_ptr<LoopWatch::Loop> loop;
 };
 
 // Never freed, because threads may loop while the interpreter ends.
 PyTypeObject* watched_loop_type = nullptr;
 PyObject* islice_type = nullptr;
-PyObject* threading_module = nullptr;
-PyObject* current_thread_name = nullptr;
-PyObject* comprehension_suffix = nullptr;
 
-// Returns true if the running code is a generator or a comprehension.
-bool may_hide_exceptions() {
-    PyFrameObject* frame = PyEval_GetFrame();
-    if (frame == nullptr) return false;
-    PyCodeObject* code = PyFrame_GetCode(frame);
-    const bool may_hide =
-        (code->co_flags & (CO_GENERATOR | CO_ASYNC_GENERATOR)) != 0 ||
-        PyUnicode_Tailmatch(code->co_name, comprehension_suffix, 0, PY_SSIZE_T_MAX, 1) == 1;
-    Py_DECREF(code);
-    return may_hide;
+LoopWatch* watch_of(WatchedList* list) {
+    if (list->watch == nullptr) list->watch = new LoopWatch();
+    return list->watch;
 }
 
-// Returns false if the method has raised an exception.
-bool notify(WatchedList* list, const char* method) {
-    PyObject* result = PyObject_CallMethod(reinterpret_cast<PyObject*>(list), method, nullptr);
-    Py_XDECREF(result);
-    return result != nullptr;
+PyObject* watched_list_watch(WatchedList* self, void* /*unused*/) {
+    return guarded([&] {
+        const py::handle owner(reinterpret_cast<PyObject*>(self));
+        return py::cast(watch_of(self), py::return_value_policy::reference_internal, owner)
+            .release()
+            .ptr();
+    });
 }
 
 PyObject* watched_list_iterate(WatchedList* self) {
-    PyObject* thread = PyObject_CallMethodNoArgs(threading_module, current_thread_name);
-    if (thread == nullptr) return nullptr;
-    Py_XSETREF(self->thread, thread);
-    auto* loop = reinterpret_cast<WatchedLoop*>(PyType_GenericAlloc(watched_loop_type, 0));
-    if (loop == nullptr) return nullptr;
-    Py_INCREF(self);
-    loop->list = self;
-    return &loop->base;
+    return guarded([&] {
+        watch_of(self);
+        self->thread = PyThread_get_thread_ident();
+        auto loop = LoopWatch::make_loop(PyEval_GetFrame());
+        py::object made = owned(PyType_GenericAlloc(watched_loop_type, 0));
+        auto* iterator = reinterpret_cast<WatchedLoop*>(made.ptr());
+        new (&iterator->loop) std::shared_ptr<LoopWatch::Loop>(std::move(loop));
+        Py_INCREF(self);
+        iterator->list = self;
+        return made.release().ptr();
+    });
 }
 
 int watched_list_traverse(WatchedList* self, visitproc visit, void* arg) {
     Py_VISIT(Py_TYPE(self));
-    Py_VISIT(self->thread);
     return PyList_Type.tp_traverse(reinterpret_cast<PyObject*>(self), visit, arg);
 }
 
 void watched_list_free(WatchedList* self) {
     PyTypeObject* type = Py_TYPE(self);
-    PyObject* thread = self->thread;
+    const std::unique_ptr<LoopWatch> watch(self->watch);
     PyList_Type.tp_dealloc(reinterpret_cast<PyObject*>(self));
-    Py_XDECREF(thread);
     Py_DECREF(type);
+}
+
+// Another loop takes this iterator over, so its steps do not make up for an earlier failure.
+PyObject* watched_loop_iterate(WatchedLoop* self) {
+    if (self->list != nullptr) self->list->watch->retire(self->loop.get());
+    self->loop->origin = {};
+    return Py_NewRef(self);
 }
 
 PyObject* watched_loop_next(WatchedLoop* self) {
     WatchedList* list = self->list;
     if (list == nullptr) return nullptr;
-    if (self->index == 0 && may_hide_exceptions() && !notify(list, "_note_first_step")) {
-        return nullptr;
-    }
     if (self->index < Py_SIZE(list)) {
-        PyObject* item = list->list.ob_item[self->index++];
-        list->reached_count = std::max(list->reached_count, self->index);
-        return Py_NewRef(item);
+        return guarded([&] {
+            const py::handle item = list->list.ob_item[self->index];
+            auto record = py::reinterpret_borrow<py::object>(item);
+            list->watch->note_step(self->loop);
+            list->reached_count = std::max(list->reached_count, ++self->index);
+            return record.release().ptr();
+        });
     }
     list->reached_count = PY_SSIZE_T_MAX;  // Items that are appended later count as reached too.
-    if (list->may_have_failed && !notify(list, "_note_last_step")) return nullptr;
+    self->loop->has_failed = false;
+    list->watch->retire(self->loop.get());
     Py_CLEAR(self->list);
     return nullptr;
 }
@@ -110,8 +115,8 @@ int watched_loop_traverse(WatchedLoop* self, visitproc visit, void* arg) {
 void watched_loop_free(WatchedLoop* self) {
     PyTypeObject* type = Py_TYPE(self);
     PyObject_GC_UnTrack(self);
-    if (self->list != nullptr)
-        report_loop_end(reinterpret_cast<PyObject*>(self->list), "_note_end");
+    if (self->list != nullptr) self->list->watch->note_drop(self->loop.get());
+    self->loop.~shared_ptr();
     Py_XDECREF(self->list);
     type->tp_free(self);
     Py_DECREF(type);
@@ -119,22 +124,20 @@ void watched_loop_free(WatchedLoop* self) {
 
 }  // namespace
 
-bool may_have_failed(py::handle list) {
-    return reinterpret_cast<WatchedList*>(list.ptr())->may_have_failed;
+bool has_failed_loop(py::handle list) {
+    const LoopWatch* watch = reinterpret_cast<WatchedList*>(list.ptr())->watch;
+    return watch != nullptr && watch->has_failed();
 }
 
 void bind_watched_list(py::module_& module) {
-    comprehension_suffix = PyUnicode_InternFromString("comp>");
     islice_type = py::getattr(py::module_::import("itertools"), "islice").release().ptr();
-    threading_module = py::module_::import("threading").release().ptr();
-    current_thread_name = PyUnicode_InternFromString("current_thread");
     constexpr unsigned flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC;
 
     static PyMethodDef loop_methods[] = {
         {"__reduce__", erased(watched_loop_reduce), METH_NOARGS, nullptr}, {}};
     static PyType_Slot loop_slots[] = {
         {Py_tp_methods, loop_methods},
-        {Py_tp_iter, reinterpret_cast<void*>(PyObject_SelfIter)},
+        {Py_tp_iter, reinterpret_cast<void*>(watched_loop_iterate)},
         {Py_tp_iternext, reinterpret_cast<void*>(watched_loop_next)},
         {Py_tp_traverse, reinterpret_cast<void*>(watched_loop_traverse)},
         {Py_tp_dealloc, reinterpret_cast<void*>(watched_loop_free)},
@@ -145,12 +148,14 @@ void bind_watched_list(py::module_& module) {
     if (watched_loop_type == nullptr) throw py::error_already_set();
 
     static PyMemberDef members[] = {
-        {"thread", T_OBJECT, offsetof(WatchedList, thread), READONLY, nullptr},
+        {"thread", T_ULONG, offsetof(WatchedList, thread), READONLY, nullptr},
         {"reached_count", T_PYSSIZET, offsetof(WatchedList, reached_count), READONLY, nullptr},
-        {"may_have_failed", T_BOOL, offsetof(WatchedList, may_have_failed), 0, nullptr},
         {}};
+    static PyGetSetDef properties[] = {
+        {"watch", reinterpret_cast<getter>(watched_list_watch), nullptr, nullptr, nullptr}, {}};
     static PyType_Slot slots[] = {{Py_tp_base, &PyList_Type},
                                   {Py_tp_members, members},
+                                  {Py_tp_getset, properties},
                                   {Py_tp_iter, reinterpret_cast<void*>(watched_list_iterate)},
                                   {Py_tp_traverse, reinterpret_cast<void*>(watched_list_traverse)},
                                   {Py_tp_clear, reinterpret_cast<void*>(PyList_Type.tp_clear)},

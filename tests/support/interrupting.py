@@ -53,7 +53,7 @@ class Interruption:
 def _is_in_finalizer(frame):
     """Python ignores an exception there, and the collector runs one at any time."""
     callers = traceback.walk_stack(frame)
-    return any(one.f_code.co_name in ("__del__", "_note_end") for one, _ in callers)
+    return any(one.f_code.co_name == "__del__" for one, _ in callers)
 
 
 def _starts_block(path, number):

@@ -139,7 +139,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                     print_polled(consumer, records, lines_of(records, shown))
             count += len(records)
             show(None, f"{counted(sieve.read_count, 'record')} read")
-            if options.follow:
+            if options.follow or count == options.count:
                 continue
             if end.is_reached(stop):
                 break

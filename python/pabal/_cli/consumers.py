@@ -6,7 +6,6 @@ import signal
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
 
 from pabal._base.arguments import INT64
 from pabal._cli.clients import (
@@ -20,8 +19,10 @@ from pabal._cli.connection import connected, nearest_topic, servers_of, user_err
 from pabal._cli.parser import CommandParser, partition
 from pabal._client import requests
 from pabal._client.client_config import CONSUMER
-from pabal._client.consuming.consumer import Consumer
+from pabal._client.consuming.consumer import Consumer, poller_of
 from pabal._client.consuming.poller import LONGEST_END
+from pabal._client.consuming.read_ends import ReadEnds, read_ends
+from pabal._client.steps import run_steps
 from pabal._host.signals import interrupted_by
 from pabal.admin._reset import new_offsets, parse_place
 from pabal.errors import PabalError
@@ -57,17 +58,25 @@ class EndOfTopics:
     def __init__(self, consumer: Consumer, timeout: float) -> None:
         self._timeout = timeout
         self._consumer = consumer
-        self._ends: dict[Any, int] = {}
+        self._ends = ReadEnds({}, {})
 
     def is_reached(self, stop: int = INT64) -> bool:
-        """Whether it has reached the ends of its partitions, or the offset ``stop``."""
-        partitions = self._consumer.assignment()
-        if set(partitions) != set(self._ends):
-            self._ends = self._consumer.end_offsets(*partitions) if partitions else {}
-        return bool(partitions) and all(
-            self._consumer.position(partition, self._timeout) >= min(end, stop)
-            for partition, end in self._ends.items()
-        )
+        """Whether it has reached the ends of its partitions, or the offset ``stop``.
+
+        Raises `TimeoutError` at an end that an open transaction has put before committed records.
+        """
+        partitions, poller = self._consumer.assignment(), poller_of(self._consumer)
+        if not partitions:
+            return False
+        if set(partitions) != set(self._ends.offsets):
+            self._ends = run_steps(poller.core, read_ends(poller, partitions, self._timeout))
+        positions = {}
+        for place, end in self._ends.offsets.items():
+            positions[place] = self._consumer.position(place, self._timeout)
+            if positions[place] < min(end, stop):
+                return False
+        self._ends.check_complete({one: at for one, at in positions.items() if at < stop})
+        return True
 
 
 @contextmanager

@@ -10,6 +10,7 @@ from pabal._base.display import readable
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._client import requests as _requests
+from pabal._client.consuming.consumer import read_visible
 from pabal.cluster._cluster import Cluster, parts_of
 from pabal.cluster._faults.requests import Request, Requests, read_requests
 from pabal.cluster._faults.target import OWN_CLIENT_ID
@@ -173,7 +174,8 @@ def _size(cluster: Cluster, topic: str, offsets: int, deadline: float) -> str:
 
     def count(isolation: Literal["read_committed", "read_uncommitted"]) -> int:
         with cluster.consumer(topic, client_id=OWN_CLIENT_ID, isolation_level=isolation) as reader:
-            return sum(1 for _ in reader.read(timeout=_time_left(deadline)) if _time_left(deadline))
+            records = read_visible(reader, timeout=_time_left(deadline))
+            return sum(1 for _ in records if _time_left(deadline))
 
     if not offsets:
         return "0 records"

@@ -1,6 +1,9 @@
-"""An exception that ends a loop leaves its record unfinished, even if the program catches it."""
+"""A record has failed if an exception reaches its loop, and the loop does not go on."""
 
 import asyncio
+import signal
+import subprocess
+import sys
 from contextlib import aclosing, closing, suppress
 from itertools import islice
 
@@ -105,7 +108,54 @@ def behind_a_kept_wrapper(records):
         work(record)
 
 
+def caught_within_a_block(records):
+    for record in records():
+        with suppress(KeyError):
+            try:
+                work(record)
+            except WorkError:
+                break
+            finally:
+                str(record)
+
+
+def suppressed_before_a_break(records):
+    for record in passed_on(records()):
+        with suppress(WorkError):
+            work(record)
+        if record.offset == FAILING:
+            break
+
+
+def handed_on(records):
+    kept = passed_on(records())
+    next(kept)
+    caught_with_a_break(lambda: kept)
+
+
+class Stepper:
+    def __init__(self, records):
+        self.records = iter(records)
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        return next(self.records)
+
+
+def out_of_items(records):
+    with suppress(StopIteration):
+        for record in records():
+            next(iter([record] * (record.offset != FAILING)))
+
+
 FAILURES = {
+    "caught within a block": caught_within_a_block,
+    "suppressed before a break": suppressed_before_a_break,
+    "handed on": handed_on,
+    "behind a class": lambda records: in_a_loop(lambda: Stepper(records())),
+    "out of items": out_of_items,
     "loop": in_a_loop,
     "variable": in_a_variable,
     "numbered": numbered,
@@ -161,13 +211,98 @@ def test_a_kept_iterator_goes_on_with_the_failed_record(cluster, topic, source, 
     assert f"reads {topic}-0 from offset 2 again" in caplog.text
 
 
+WRAPPERS = {"plain": lambda records: records, "slice": lambda records: islice(records, COUNT)}
+WRAPPERS["generator"] = passed_on
+
+
 @pytest.mark.parametrize("source", SOURCES)
-def test_a_commit_without_offsets_stays_before_the_failed_record(cluster, topic, source):
+@pytest.mark.parametrize("wrapper", WRAPPERS)
+@pytest.mark.parametrize("place", ["handler", "after a break"])
+def test_a_commit_after_the_loop_holds_back(cluster, topic, source, wrapper, place):
+    with cluster.consumer(topic, group=topic) as consumer:
+        kept = WRAPPERS[wrapper](SOURCES[source](consumer))
+        try:
+            for record in kept:
+                try:
+                    work(record)
+                except WorkError:
+                    if place == "handler":
+                        raise
+                    break
+        except WorkError:
+            consumer.commit()
+        else:
+            consumer.commit()
+        assert committed(cluster, topic) == first_unfinished(source)
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("wrapper", WRAPPERS)
+def test_a_commit_within_the_loop_finishes_its_record(cluster, topic, source, wrapper, caplog):
+    with cluster.consumer(topic, group=topic) as consumer:
+        kept = WRAPPERS[wrapper](SOURCES[source](consumer))
+        for record in kept:
+            with suppress(WorkError):
+                work(record)
+            if record.offset == FAILING:
+                consumer.commit()
+                break
+    assert committed(cluster, topic) == (COUNT if source == "poll" else FAILING + 1)
+    assert not caplog.messages
+
+
+def test_a_commit_in_a_handler_of_the_loop_finishes_its_record(cluster, topic):
+    with cluster.consumer(topic, group=topic) as consumer:
+        for _, record in enumerate(consumer):
+            try:
+                work(record)
+            except WorkError:
+                consumer.commit()
+                break
+    assert committed(cluster, topic) == FAILING + 1
+
+
+@pytest.mark.parametrize("source", ["iter", "read"])
+def test_a_commit_in_doubt_lets_the_loop_go_on(cluster, topic, source):
+    with cluster.consumer(topic, group=topic) as consumer:
+        offsets = []
+        for record in islice(passed_on(SOURCES[source](consumer)), COUNT):
+            offsets.append(record.offset)
+            try:
+                work(record)
+            except WorkError:
+                consumer.commit()
+    assert (offsets, committed(cluster, topic)) == (list(range(COUNT)), COUNT)
+
+
+def test_a_poll_within_the_loop_goes_on(cluster, topic):
+    with cluster.consumer(topic, group=topic) as consumer:
+        for record in consumer.poll(PATIENCE):
+            with suppress(WorkError):
+                work(record)
+            assert consumer.poll() == []
+        assert consumer.position((topic, 0)) == COUNT
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("form", ["loop", "behind a kept generator", "caught with a break"])
+def test_failed_records_can_be_given_up(cluster, topic, source, form, caplog):
     with cluster.consumer(topic, group=topic) as consumer:
         with suppress(WorkError):
-            in_a_loop(lambda: SOURCES[source](consumer))
-        consumer.commit()
-        assert committed(cluster, topic) == first_unfinished(source)
+            FAILURES[form](lambda: SOURCES[source](consumer))
+        consumer.skip_failed()
+    assert committed(cluster, topic) == (COUNT if source == "poll" else FAILING + 1)
+    assert not caplog.messages
+
+
+def test_each_repeat_names_the_ways_out(cluster, topic, caplog):
+    with cluster.consumer(topic, group=topic) as consumer:
+        for _ in range(3):
+            caught_with_a_break(consumer.read)
+    assert len(caplog.messages) == 3
+    for message in caplog.messages:
+        assert f"{topic}-0 from offset 2 again" in message
+        assert "commit() within the loop, or skip_failed()" in message
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -178,19 +313,6 @@ def test_a_seek_skips_the_failed_record(cluster, topic, source):
         except WorkError:
             consumer.seek((topic, 0), FAILING + 1)
         assert [record.offset for record in consumer.read()] == [3, 4]
-
-
-@pytest.mark.parametrize("form", ["loop", "comprehension"])
-def test_a_second_loop_over_the_whole_batch_finishes_it(cluster, topic, form):
-    with cluster.consumer(topic, group=topic) as consumer:
-        batch = consumer.poll(PATIENCE)
-        try:
-            FAILURES[form](lambda: batch)
-        except WorkError:
-            for record in batch:
-                with suppress(WorkError):
-                    work(record)
-    assert committed(cluster, topic) == COUNT
 
 
 @pytest.mark.parametrize("look", [list, lambda batch: [record.offset for record in batch]])
@@ -232,14 +354,20 @@ def generated_first(records):
         break
 
 
-def broken_off_after_a_handler(records):
+def broken_off_after_inner_loops(records):
     for record in passed_on(records()):
-        try:  # noqa: SIM105 - the block's end comes just before the `break`
-            work(record)
-        except WorkError:
-            pass
+        for _ in Stepper([record]):
+            assert any(one for one in [0, 1])
+        return record
+    return None
+
+
+def broken_off_before_an_error(records):
+    for record in records():  # noqa: B007 - it is returned
         break
-    return max([record])
+    with suppress(KeyError):
+        return {}[record.offset]
+    return record
 
 
 TAKE_ONE = {
@@ -250,7 +378,8 @@ TAKE_ONE = {
     "expression": lambda records: next(record for record in records() if record.value),
     "behind a generator": lambda records: broken_off(lambda: passed_on(records())),
     "behind an expression": lambda records: broken_off(lambda: (one for one in records())),
-    "after a handler": broken_off_after_a_handler,
+    "after inner loops": broken_off_after_inner_loops,
+    "before an error": broken_off_before_an_error,
     "behind two generators": lambda records: broken_off(lambda: passed_on(passed_on(records()))),
     "in a generator": lambda records: min(generated_first(records())),
 }
@@ -263,6 +392,13 @@ def test_a_job_that_takes_one_record_advances(cluster, topic, source, form, capl
         with cluster.consumer(topic, group=topic, max_poll_records=1) as consumer:
             assert TAKE_ONE[form](lambda: SOURCES[source](consumer)).offset == offset
     assert (committed(cluster, topic), caplog.messages) == (2, [])
+
+
+def test_a_generator_that_outlasts_the_consumer_advances(cluster, topic):
+    for offset in range(2):
+        with cluster.consumer(topic, group=topic) as consumer:
+            offsets = (record.offset for record in consumer)
+            assert next(offsets) == offset
 
 
 @pytest.mark.parametrize("fails", [False, True])
@@ -318,15 +454,33 @@ async def behind_an_async_generator(consumer):
         work(record)
 
 
+async def timed_out(consumer):
+    with suppress(TimeoutError):
+        async with asyncio.timeout(None) as limit, aclosing(relayed(consumer)) as records:
+            async for record in records:
+                if record.offset == FAILING:
+                    limit.reschedule(0)
+                    await asyncio.Event().wait()
+
+
 @pytest.mark.parametrize("goes_on", [False, True])
-@pytest.mark.parametrize("form", [in_a_task, in_a_read, in_a_batch, behind_an_async_generator])
+@pytest.mark.parametrize(
+    "form", [in_a_task, in_a_read, in_a_batch, behind_an_async_generator, timed_out]
+)
 async def test_asyncio_repeats_the_failed_record(cluster, topic, form, goes_on):
     async with cluster.aio.consumer(topic, group=topic) as consumer:
         with suppress(WorkError):
             await form(consumer)
+        await consumer.commit()
+        assert committed(cluster, topic) == FAILING
         if goes_on:
             assert [record.offset async for record in consumer.read()] == [2, 3, 4]
     assert committed(cluster, topic) == (COUNT if goes_on else FAILING)
+
+
+async def survive_a_timeout():
+    with suppress(TimeoutError):
+        await asyncio.wait_for(asyncio.Event().wait(), 0.001)
 
 
 @pytest.mark.parametrize("source", ["iter", "read"])
@@ -335,5 +489,86 @@ async def test_a_task_that_takes_one_record_advances(cluster, topic, source):
         async with cluster.aio.consumer(topic, group=topic) as consumer:
             async for record in SOURCES[source](consumer):
                 assert record.offset == offset
+                await survive_a_timeout()
                 break
     assert committed(cluster, topic) == 2
+
+
+async def test_a_task_commits_within_its_loop(cluster, topic):
+    async with cluster.aio.consumer(topic, group=topic) as consumer:
+        async for record in relayed(consumer):
+            try:
+                work(record)
+            except WorkError:
+                await consumer.commit()
+                break
+    assert committed(cluster, topic) == FAILING + 1
+
+
+async def test_another_task_leaves_a_loop_alone_that_may_go_on(cluster, topic):
+    async with cluster.aio.consumer(topic, group=topic) as consumer:
+        async for record in consumer:
+            with suppress(WorkError):
+                work(record)
+            if record.offset == FAILING:
+                polled = await asyncio.create_task(consumer.poll(PATIENCE))
+                assert polled[0].offset == FAILING + 1
+                break
+
+
+def test_the_tool_ids_of_monitoring_are_taken(cluster):
+    code = f"""
+import sys, pabal
+sys.monitoring.use_tool_id(3, "tracer"), sys.monitoring.use_tool_id(4, "sampler")
+pabal.Consumer({cluster.bootstrap_servers!r}, group="g", enable_auto_commit=False).close()
+print("manual", flush=True)
+pabal.Consumer({cluster.bootstrap_servers!r}, group="g")
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert done.stdout == "manual\n"
+    assert "but tracer and sampler have them" in done.stderr
+
+
+PRESSED = """
+import itertools, signal, sys, pabal
+signal.signal(signal.SIGINT, signal.default_int_handler)
+def passed_on(records):
+    for record in records:
+        yield record
+seen = set()
+with pabal.Consumer(*sys.argv[1:3], group=sys.argv[2]) as consumer:
+    consumer.assign([(sys.argv[2], 0)])
+    for _ in range(20):
+        try:
+            print("ready", flush=True)
+            while True:
+                {loop}
+                    seen.add(record.offset)
+        except KeyboardInterrupt:
+            pass
+    consumer.commit()
+    print(consumer.committed((sys.argv[2], 0)).offset, len(seen))
+"""
+
+
+@pytest.mark.parametrize(
+    "loop",
+    [
+        "for record in itertools.islice(passed_on(consumer), 3):",
+        "for record in consumer.poll(1, limit=3):",
+    ],
+)
+def test_no_ctrl_c_is_swallowed_and_none_skips_a_record(cluster, topic, loop):
+    with cluster.producer() as producer:
+        producer.send_many(topic, [b""] * 200_000)
+    command = [sys.executable, "-c", PRESSED.format(loop=loop), cluster.bootstrap_servers, topic]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
+        try:
+            for _ in range(20):
+                assert child.stdout.readline() == "ready\n"
+                cluster.topic(topic).offsets()  # The child gets into its loops meanwhile.
+                child.send_signal(signal.SIGINT)
+            passed, seen = map(int, child.communicate(timeout=PATIENCE)[0].split())
+        finally:
+            child.kill()
+    assert passed <= seen

@@ -25,6 +25,47 @@ class WorkError(Exception):
     """Ends a ``with`` block."""
 
 
+def passed_on(records):
+    for record in records:  # noqa: UP028 - `yield from` would close the records
+        yield record
+
+
+def raising(records, work):
+    for record in records:
+        work(record)
+
+
+def breaking(records, work):
+    for record in records:
+        with suppress(KeyError):
+            try:
+                work(record)
+            except WorkError:
+                break
+
+
+def going_on(records, work):
+    for record in records:
+        with suppress(WorkError):
+            work(record)
+
+
+# Each of these ends at a record whose work fails.
+FAILING_LOOPS = [
+    raising,
+    breaking,
+    lambda records, work: [work(record) for record in records],
+    lambda records, work: any(work(record) for record in records),
+    lambda records, work: list(map(work, records)),
+]
+WRAPPERS = [
+    lambda records: records,
+    passed_on,
+    lambda records: (record for record in passed_on(records)),
+    lambda records: filter(None, records),
+]
+
+
 def write_transactions(
     cluster: pabal.Cluster, topic: str, choices: random.Random
 ) -> list[list[int]]:
@@ -51,6 +92,7 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
     handed, finished = [0, 0, 0], [0, 0, 0]  # Indexes into `visible`.
     paused: set[int] = set()
     failures, signals = random.Random(f"failures {seed}"), random.Random(f"signals {seed}")
+    shapes = random.Random(f"shapes {seed}")
 
     def deserialize(value: bytes) -> bytes:
         if any(handed) and failures.random() < 0.02:
@@ -100,6 +142,38 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
         finished[:] = handed
         assert stored() == handed, interruption
 
+    def fail_in_a_loop(count: int) -> None:
+        """The work on the last of some records fails, in any shape of loop."""
+        source = shapes.choice(["loop", "read", "poll"])
+        if source == "poll":
+            take(records := consumer.poll(20, max_records=count))
+            count = shapes.randint(1, len(records))
+        else:
+            records = consumer if source == "loop" else consumer.read()
+
+        def work(record: pabal.Record) -> None:
+            nonlocal count
+            if source != "poll":
+                take([record])
+            if not (count := count - 1):
+                raise WorkError
+
+        if source == "poll" and shapes.random() < 0.3:
+            going_on(shapes.choice(WRAPPERS)(records), work)
+            return
+        kept = shapes.choice(WRAPPERS)(records)
+        with suppress(WorkError):
+            shapes.choice(FAILING_LOOPS)(kept, work)
+        if shapes.random() < 0.3:
+            consumer.skip_failed()
+            finished[:] = handed
+        if shapes.random() < 0.5:
+            consumer.commit()
+            assert stored() == finished
+        handed[:] = finished
+        if any(handed[at] < len(visible[at]) for at in {0, 1, 2} - paused):
+            take([next(loop)])
+
     def stored() -> list[int]:
         with cluster.admin() as admin:
             offsets = admin.list_group_offsets(topic)
@@ -110,7 +184,7 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
         for _ in range(60):
             if signals.random() < 0.2:
                 commit_with_interruption()
-            index, action = choices.randrange(3), choices.randrange(6)
+            index, action = choices.randrange(3), choices.randrange(8)
             left = sum(len(visible[at]) - handed[at] for at in range(3) if at not in paused)
             count = min(left, choices.randrange(1, 30))
             if action == 0:
@@ -122,6 +196,9 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
             elif count and action == 2:
                 with passing_bad_record():
                     take(consumer.poll(20, max_records=count))
+            elif count and action > 5:
+                with passing_bad_record():
+                    fail_in_a_loop(count)
             elif count:
                 records = consumer.read() if action == 3 else choices.choice([loop, consumer])
                 with passing_bad_record():

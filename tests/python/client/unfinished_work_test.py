@@ -104,7 +104,7 @@ def exit_with_success(consumer: pabal.Consumer) -> None:
         (fail_in_a_loop, 2),
         (fail_in_a_read, 2),
         (fail_at_the_last_record, 4),
-        (fail_after_a_read, 5),
+        (fail_after_a_read, 0),
         (fail_in_the_second_batch, 1),
         (fail_in_an_arrow_batch, 1),
         (fail_after_a_commit_within_a_batch, 3),

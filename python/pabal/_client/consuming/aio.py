@@ -62,7 +62,6 @@ class _LoopOverConsumer:
     def __init__(self, consumer: Consumer, holder: Holder) -> None:
         self._consumer = consumer
         self._holder = holder
-        self._has_begun = False
         self._worker = TaskWorker.current()
         consumer._poller.commits.track_sends()  # wait_for() may make each step in another task.
         self._topic_changes = consumer._poller.follower.pending
@@ -79,9 +78,6 @@ class _LoopOverConsumer:
         if is_quick and (record := self._quick_step()):
             return record
         consumer, poller = self._consumer, self._consumer._poller
-        if not self._has_begun:
-            self._has_begun = True
-            self._holder.watch.note_first_step()
         if not poller.is_closed:
             consumer._check_loop()
         has_asked = self._begin_step(self._worker)
@@ -192,7 +188,6 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
         self, reader: RangeReader, ranges: Ranges | None
     ) -> AsyncGenerator[Record]:
         poller, holder = self._poller, reader.holder
-        holder.watch.note_first_step()
         steps = poller.core.reader(holder.number, poller.holders)
         quick_step = self._unless_blocking(steps.quick_step)
         is_quick = reader.limit is None  # Quick steps are not counted.
@@ -264,7 +259,8 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
 
     def __aiter__(self) -> AsyncIterator[Record]:
         holder = Holder()
-        return self._poller.holders.watched_async_loop(holder, _LoopOverConsumer(self, holder))
+        steps, maker = _LoopOverConsumer(self, holder), sys._getframe().f_back
+        return self._poller.holders.watched_async_loop(holder, steps, maker)
 
     def _unless_blocking(self, step: Callable[[], Record | None]) -> Callable[[], Record | None]:
         def unless_blocking() -> Record | None:
@@ -298,6 +294,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
     position = _stepped(blocking_consumer.Consumer.position, calls.position)
     commit = _stepped(blocking_consumer.Consumer.commit, calls.commit)
     committed = _stepped(blocking_consumer.Consumer.committed, calls.committed)
+    skip_failed = direct(blocking_consumer.Consumer.skip_failed)
     lag = direct(blocking_consumer.Consumer.lag)
     assignment = direct(blocking_consumer.Consumer.assignment)
     pause = direct(blocking_consumer.Consumer.pause)
@@ -332,6 +329,7 @@ class Consumer(AsyncClient[blocking_consumer.Consumer]):
                 self._driver.close()
 
     async def __aenter__(self) -> Self:
+        self._poller.holders.note_entry()
         try:
             await self._begin()
         except BaseException:

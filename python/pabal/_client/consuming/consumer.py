@@ -20,7 +20,7 @@ from pabal._base.plurals import counted
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.consuming import consumer_calls as calls
-from pabal._client.consuming.holders import Holder, ThreadWorker, Worker
+from pabal._client.consuming.holders import POLLS, Holder, ThreadWorker, Worker
 from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
 from pabal._client.consuming.ranges import RangeReader, Ranges
 from pabal._client.consuming.read_positions import PartitionState
@@ -156,7 +156,9 @@ class Consumer(Connected):
             record_deserializer(key_deserializer, "key", _SKIP),
             record_deserializer(value_deserializer, "value", _SKIP),
         )
-        self._poller = Poller(self._core, options, listeners, start, is_start_given)
+        self._poller = Poller(
+            self._core, self._bootstrap, options, listeners, start, is_start_given
+        )
         self._runs = ConsumerRuns(self._poller, self._bootstrap, options, spans)
         self._meter = Meter(self._core.outages)
         self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
@@ -277,20 +279,24 @@ class Consumer(Connected):
         most = max_records if limit is None else either(limit=limit, max_records=max_records)
         poller, thread = self._poller, threading.current_thread()
         most, was_closed = poller.max_poll_records if most is None else most, poller.is_closed
+        earlier = poller.holders.polled
         if not poller.lock.acquire(False):
             raise RuntimeError(_BUSY)
         try:
-            got = poller.reader.poll(thread, timeout, most)
-            if isinstance(got, list):
-                return got
-            # Other work is due, and `got` is the rest of the time-out.
-            return self._call(poller.poll(poller.take_records, got, most, ThreadWorker(thread)))
-        except RuntimeError:
-            if was_closed or not poller.is_closed:
-                raise
-            return []  # Another thread has closed the consumer during the wait.
-        finally:
-            poller.lock.release()
+            try:
+                got = poller.reader.poll(thread, timeout, most)
+                if isinstance(got, list):
+                    return got
+                # Other work is due, and `got` is the rest of the time-out.
+                return self._call(poller.poll(poller.take_records, got, most, ThreadWorker(thread)))
+            finally:
+                poller.lock.release()
+        except BaseException as error:
+            if isinstance(error, RuntimeError) and poller.is_closed and not was_closed:
+                return []  # Another thread has closed the consumer during the wait.
+            if poller.holders.polled and poller.holders.polled is not earlier:
+                self._core.take_back(POLLS.number)  # A signal's handler has raised after the taking.
+            raise
 
     def poll_arrow(self, timeout: Duration = 0.0, limit: int = ARROW_RECORDS) -> ArrowBatch:
         """Return the next records as an Arrow record batch, without a Python object for each.
@@ -328,8 +334,9 @@ class Consumer(Connected):
         ``since``. After a ``break``, the next call continues with the next record. Reading stops
         before the first open transaction, unless the consumer has ``read_uncommitted``.
 
-        A consumer with ``group=`` first waits for its partitions. It commits the records that it
-        has read, unless ``enable_auto_commit`` is off.
+        A consumer with ``group=`` first waits for its partitions. A read that has reached its end
+        is committed only by the next read or poll, by `commit`, or when the consumer closes without
+        an exception. So you can collect the records first, and work on them afterwards.
 
         Parameters
         ----------
@@ -345,7 +352,8 @@ class Consumer(Connected):
         Raises
         ------
         TimeoutError
-            If there is no progress in time. The message names the partition and the offset.
+            If there is no progress in time, or if a transaction hides committed records and stays
+            open for a second. The message names the partition and the offset.
         pabal.errors.KafkaError, pabal.serializers.SerializationError
             As in `poll`, or if the ends of the partitions cannot be looked up.
 
@@ -366,7 +374,6 @@ class Consumer(Connected):
     def _read_steps(self, reader: RangeReader) -> Generator[Record, None, None]:
         # As a method, it keeps a consumer alive that nothing else refers to.
         poller, holder = self._poller, reader.holder
-        holder.watch.note_first_step()
         quick_step = self._core.reader(holder.number, poller.holders).quick_step
         is_quick = reader.limit is None  # Quick steps are not counted.
         with closing(reader):
@@ -382,8 +389,9 @@ class Consumer(Connected):
 
         Each step counts as a poll, and marks the previous record as finished, so that it can be
         committed. A ``break`` skips no record: this consumer, or another member of its group,
-        continues with the next one. After an exception in the loop, a consumer that commits
-        automatically continues with the same record.
+        continues with the next one. If an exception reaches the function that loops, even one that
+        it catches, and the loop does not go on, a consumer that commits automatically continues
+        with the same record. See `skip_failed`.
 
         Examples
         --------
@@ -396,11 +404,11 @@ class Consumer(Connected):
         1
         """
         holder = Holder()
-        return self._poller.holders.watched_loop(holder, self._loop_steps(holder))
+        maker = sys._getframe().f_back
+        return self._poller.holders.watched_loop(holder, self._loop_steps(holder), maker)
 
     def _loop_steps(self, holder: Holder) -> Generator[Record, None, None]:
         poller, topic_changes = self._poller, self._poller.follower.pending
-        holder.watch.note_first_step()
         reader = self._core.reader(holder.number, poller.holders)
         quick_step = reader.quick_step
         while record := _next_record(poller, reader, holder):
@@ -581,7 +589,8 @@ class Consumer(Connected):
         ----------
         offsets : mapping, optional
             For each partition the offset of the next record to read. By default the current
-            positions of all assigned partitions, before any record that will be repeated.
+            positions of all assigned partitions. Within a loop, that includes its current record.
+            After a loop that has failed, the commit stays before the failed records.
         wait : bool
             With ``wait=False``, the call does not wait for the coordinator. If the commit then
             fails, the next `commit` or `close` raises the error.
@@ -604,6 +613,26 @@ class Consumer(Connected):
         OffsetAndMetadata(offset=5, metadata='', leader_epoch=-1)
         """
         self._call(calls.commit(self._poller, offsets, wait=wait, timeout=timeout))
+
+    def skip_failed(self) -> None:
+        """Count the records of a failed loop as finished, so that they are not read again.
+
+        Call it once you have set them aside. After a loop over the list of a `poll`, it skips that
+        whole list. The next commit stores the result.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b"many", b"2"]).result()
+        2
+        >>> with cluster.consumer("orders", group="kitchen") as consumer:
+        ...     try:
+        ...         cups = [int(record.value) for record in consumer.read()]
+        ...     except ValueError:
+        ...         consumer.skip_failed()
+        ...     [record.value for record in consumer.read()]
+        [b'2']
+        """
+        self._poller.holders.skip_failed()
 
     def committed(
         self, partition: Partition, *, timeout: Duration = 30.0
@@ -782,9 +811,9 @@ class Consumer(Connected):
         """Leave the group and close the consumer. With automatic commits, commit first.
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
-        The last record of a loop, or the last batch of `poll`, is not committed if an exception has
-        ended its loop or is under way, after Ctrl-C, or if a signal handler or another thread
-        closes the consumer.
+        The last record of a loop, or the last batch of `poll`, is not committed if its loop has
+        failed, while an exception is under way, after Ctrl-C, or if a signal handler or another
+        thread closes the consumer.
         """
         self._call(closing_steps(self, timeout, ThreadWorker.current(), sys.exc_info()[1]))
 
@@ -794,6 +823,7 @@ class Consumer(Connected):
         self._call(closing_steps(self, ending.time_left(), caller, error))
 
     def __enter__(self) -> Self:
+        self._poller.holders.note_entry()
         return self
 
     def __exit__(
@@ -884,6 +914,14 @@ def closing_steps(
     finally:
         ending.unregister(consumer)
         consumer._security.close()
+
+
+def read_visible(consumer: Consumer, *, timeout: Duration = 30.0) -> Iterator[Record]:
+    """Like `Consumer.read`, but it ends before an open transaction, whatever that hides."""
+    reader = RangeReader(consumer._poller, timeout)
+    reader.needs_all = False
+    consumer._take(reader.begin(None, ThreadWorker.current()))
+    return consumer._read_steps(reader)
 
 
 def read_batches(

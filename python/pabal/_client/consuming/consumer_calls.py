@@ -238,22 +238,28 @@ def commit(
         raise ValueError("commit() needs a consumer with a group_id")
     limit, waits = seconds(timeout, "timeout"), flag(wait, "wait")
     commits = poller.commits
-    if offsets is None:
-        poller.holders.take_back_failed()
-    if offsets is None and poller.taker is None and poller.subscription.joins_group:
+    failed = poller.holders.failed_offsets() if offsets is None else {}
+    if offsets is None and poller.taker is None and poller.subscription.joins_group and not failed:
         positions, on_success = commits.changed_positions()
     else:
         positions = _positions(poller) if offsets is None else positions_of(offsets)
         commits.reset_revisions()
         on_success = commits.reset_revisions  # Another thread may commit meanwhile.
     if offsets is None:
-        positions = commits.described(positions)
+        positions = commits.described([_before(failed, row) for row in positions])
     # Lost partitions have no positions any more; the core reports that as an error.
     if positions or (_has_lost_partitions(poller) and not poller.in_listener):
         _finish_before(poller, positions)
         yield from commits.commit(positions, limit, on_success, wait=waits)
     else:
         yield from commits.finish(limit if waits else None)
+
+
+def _before(failed: Mapping[Partition, int], position: ReadPosition) -> ReadPosition:
+    """Hold a commit back. The consumer stays where it is, because the loop may still go on."""
+    if (offset := failed.get(position.partition)) is None:
+        return position
+    return position._replace(offset=offset, leader_epoch=-1)
 
 
 def committed(
@@ -274,7 +280,7 @@ def committed(
 def _finish_before(poller: Poller, positions: list[ReadPosition]) -> None:
     """Note that the user has declared the records before these positions finished."""
     for position in positions:
-        poller.core.finish_before(position.partition, position.offset)
+        poller.finish_before(position.partition, position.offset)
 
 
 def _positions(poller: Poller) -> list[ReadPosition]:

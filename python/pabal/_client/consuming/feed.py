@@ -11,8 +11,9 @@ from pabal._base.arguments import LOG_END
 from pabal._base.real_time import is_readable_by, monotonic
 from pabal._client.consuming.finished_ahead import FinishedRanges
 from pabal._client.consuming.holders import Holder, Worker
-from pabal._client.consuming.offset_lookups import list_offsets, settled_ends
+from pabal._client.consuming.offset_lookups import list_offsets
 from pabal._client.consuming.poller import Partition, Poller, Taker
+from pabal._client.consuming.read_ends import ReadEnds, read_ends
 from pabal._client.consuming.read_positions import finished, handed_out, states
 from pabal._client.steps import Steps, call_plain, run_steps
 from pabal._core import Record
@@ -60,7 +61,8 @@ class Feed:
         self._listen = call_plain if loop is None else partial(_listen_in, loop)
         self._wait = _wait_as_greenlet if greenlets.are_threads() else _core.Consumer.wait
         self._holder = Holder()
-        self._is_woken = self._has_awaited_markers = False
+        self._is_woken = False
+        self._first_ends: ReadEnds | None = None
         self._had_partitions_at = self._had_topics_at = self._topics_checked_at = monotonic()
         self.deserialized = self._core.deserialized
         self.report = self._core.outages.report
@@ -170,6 +172,8 @@ class Feed:
         positions = {row.partition: row.offset for row in handed_out(self._core)}
         if any(positions.get(partition, -1) < end for partition, end in ends.items()):
             return False
+        if self._first_ends:
+            self._first_ends.check_complete({one: positions.get(one, -1) for one in read})
         if missing := self._run(self._poller.subscription.missing_topic()):
             self.report(f"run(until_empty=True) has left out a topic: {missing}")
         return True
@@ -177,11 +181,10 @@ class Feed:
     def _ends(self, partitions: list[Partition]) -> dict[Partition, int]:
         """Wait for markers only once, or a run would never end beside a busy transaction."""
         limit = self._poller.call_seconds
-        if self._has_awaited_markers:
+        if self._first_ends:
             return self._run(list_offsets(self._core, partitions, LOG_END, limit))
-        ends = self._run(settled_ends(self._core, partitions, limit))
-        self._has_awaited_markers = True
-        return ends
+        self._first_ends = self._run(read_ends(self._poller, partitions, limit))
+        return self._first_ends.offsets
 
     def _lags(self) -> dict[Partition, int | None]:
         committed = self._poller.reads_committed

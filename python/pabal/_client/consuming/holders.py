@@ -1,8 +1,8 @@
 """Decides when the records that a consumer has handed out are finished.
 
 An automatic commit may cover only finished records. A record counts as finished once the code that
-got it asks for more, unless an exception has ended its loop. That code is its *holder*. Each loop
-and each read is a holder of its own, so that several can share a consumer. So is each poll in
+got it asks for more, unless its work has failed (`loop_watch`). That code is its *holder*. Each
+loop and each read is a holder of its own, so that several can share a consumer. So is each poll in
 asyncio, while all blocking polls share one holder. The core keeps the first unfinished offsets of
 each holder. This module knows which thread or task, the *worker*, runs each holder.
 
@@ -19,25 +19,26 @@ import threading
 import weakref
 from collections.abc import AsyncIterator, Generator, Iterator
 from functools import partial
+from types import FrameType
 from typing import NamedTuple, Protocol
 
 from pabal import _core
-from pabal._client.consuming.loop_watch import (
-    AsyncLoop,
-    AsyncSteps,
-    Loop,
-    LoopWatch,
-    is_closed_by_error,
-)
+from pabal._client.consuming.loop_watch import excuse_running_loops, start_monitoring
 from pabal._client.consuming.offset_lookups import Partition
 from pabal._client.consuming.polled_records import PolledRecords
 from pabal._client.consuming.read_positions import finished, handed_out
 from pabal._client.interruptions import SignalMark
+from pabal._core import LoopWatch
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
 
 _log = logging.getLogger("pabal")
 _numbers = itertools.count()
+
+_FAILED = (
+    "an exception has reached a loop that did not go on, so %s %s again; if you have dealt with "
+    "the error, call commit() within the loop, or skip_failed() after it"
+)
 
 
 class Worker(Protocol):
@@ -98,6 +99,7 @@ class _Work(NamedTuple):
     worker: Worker
     watch: LoopWatch
     polled: PolledRecords | None = None  # That of `POLLS` is `Holders.polled`, which the core sets.
+    is_ended_read: bool = False  # Its records belong to no worker in particular.
 
 
 class Holders:
@@ -107,6 +109,8 @@ class Holders:
     """
 
     def __init__(self, core: _core.Consumer, *, has_group: bool, repeats_failed_work: bool) -> None:
+        if repeats_failed_work:
+            start_monitoring()
         self._core = core
         self._permit = core.permit
         self.list_type = PolledRecords if repeats_failed_work else list
@@ -116,6 +120,7 @@ class Holders:
         self._last_asker = POLLS.number
         self.polled: PolledRecords | None = None
         self._is_repeat_expected = False
+        self._block = LoopWatch()  # Of the loop over a generator that has the ``with`` block.
         self.has_exception = False  # An exception is propagating while the consumer closes.
         self.signals: SignalMark | None = None  # When the last records were handed out.
 
@@ -127,18 +132,22 @@ class Holders:
         return polled
 
     def watched_loop(
-        self, holder: Holder, steps: Generator[_core.Record]
+        self, holder: Holder, steps: Generator[_core.Record], maker: FrameType | None = None
     ) -> Iterator[_core.Record]:
         """Return the steps of a loop, so that an exception in it leaves its record unfinished."""
         if not self._repeats_failed_work:
             return steps
-        return Loop.over(steps, partial(_note_end, holder, self._permit))
+        on_failure = partial(_need_full_step, holder, self._permit)
+        return _core.Loop(steps, holder.watch, on_failure, maker)
 
-    def watched_async_loop(self, holder: Holder, steps: AsyncSteps) -> AsyncIterator[_core.Record]:
+    def watched_async_loop(
+        self, holder: Holder, steps: AsyncIterator[_core.Record], maker: FrameType | None = None
+    ) -> AsyncIterator[_core.Record]:
         """Do the same for ``async for``."""
         if not self._repeats_failed_work:
             return steps
-        return AsyncLoop(steps, partial(_note_end, holder, self._permit))
+        on_failure = partial(_need_full_step, holder, self._permit)
+        return _core.AsyncLoop(steps, holder.watch, on_failure, maker)
 
     def note(self, holder: Holder, worker: Worker) -> None:
         """Note the holder and the worker that have just got records."""
@@ -148,6 +157,13 @@ class Holders:
             weakref.ref(holder), worker, holder.watch, holder.polled
         )
         holder.is_noted, holder.polled = True, None
+
+    def note_ended_read(self, holder: Holder, worker: Worker, starts: dict[Partition, int]) -> None:
+        """Count all records of a read as unfinished: the program may have only collected them."""
+        self._working[holder.number] = _Work(
+            weakref.ref(POLLS), worker, LoopWatch(), is_ended_read=True
+        )
+        self._core.finish(holder.number, starts)
 
     def mark_signals(self) -> None:
         """Start counting signals anew, since earlier ones cannot have interrupted these records."""
@@ -174,61 +190,91 @@ class Holders:
             # program has never seen those records, so they are handed out again.
             self._core.take_back(self._last_asker)
         self._last_asker = asking.number
-        self.take_back_failed()
         for number, work in tuple(self._working.items()):
-            holder, worker = work.holder(), work.worker
+            holder, worker, watch = work.holder(), work.worker, self._watch_of(number)
             if worker != caller and holder not in (None, POLLS, asking) and worker.is_alive():
+                if watch.has_failed_for_good:
+                    self._repeat(number)
                 continue
-            has_moved_on = holder is asking and holder is not POLLS
-            is_in_doubt = not has_moved_on and self._watch_of(number).is_in_doubt
-            is_cut_short = worker != caller and worker.has_failed()
-            if (is_in_doubt or is_cut_short) and self._repeats_failed_work:
+            excuse_running_loops(watch)
+            if watch.has_failed:
+                self._repeat(number)
+            elif worker != caller and worker.has_failed() and self._repeats_failed_work:
                 self._core.take_back(number)
             self._core.finish(number, {})
             self._working.pop(number, None)
             if holder is not None:
                 holder.is_noted = False
-        asking.watch.has_failed, self.polled = False, None
+        asking.watch.clear_failures()
+        self.polled = None
 
-    def take_back_failed(self) -> None:
-        """Go back to the records of the loops that an exception has ended."""
+    def _repeat(self, number: int) -> None:
+        offsets = self._core.unfinished(number)
+        self._core.take_back(number)
+        self._watch_of(number).clear_failures()
+        if offsets:
+            _log.warning(_FAILED, "the consumer reads", _names(offsets))
+
+    def failed_offsets(self) -> dict[Partition, int]:
+        """Return the first offsets of failed work, except that of loops which the caller is in."""
+        offsets: dict[Partition, int] = {}
+        for number in tuple(self._working):
+            excuse_running_loops(watch := self._watch_of(number))
+            for partition, at in self._core.unfinished(number).items() if watch.has_failed else ():
+                offsets[partition] = min(at, offsets.get(partition, at))
+        return offsets
+
+    def skip_failed(self) -> None:
+        """Finish the records of failed work."""
         for number in tuple(self._working):
             if (watch := self._watch_of(number)).has_failed:
-                before = self._unfinished()
-                self._core.take_back(number)
-                watch.has_failed = False
-                if repeated := dict(before.items() - self._unfinished().items()):
-                    self._core.outages.report(
-                        f"an exception has ended a loop, so the consumer reads {_names(repeated)} "
-                        "again; to skip a record, catch its exception within the loop"
-                    )
+                self._core.finish(number, {})
+                watch.clear_failures()
+
+    def note_entry(self) -> None:
+        """Note the start of a ``with`` block, which a generator ends for any end of its loop."""
+        if self._repeats_failed_work:
+            self._block.watch_callers_of_generator()
 
     def note_exit(self, error: BaseException | None) -> None:
         """Leave all records unfinished if an exception has cut the work short."""
-        if error is None or (isinstance(error, GeneratorExit) and not is_closed_by_error(error)):
+        if error is None or (isinstance(error, GeneratorExit) and self._is_plain_close(error)):
             return
         self.has_exception = True
-        self._is_repeat_expected = not isinstance(error, SystemExit)
+        self._is_repeat_expected = not isinstance(error, SystemExit | GeneratorExit)
         self._permit.revoke()
         self._working.clear()
+
+    def _is_plain_close(self, closing: GeneratorExit) -> bool:
+        """Whether a generator's end needs no care, beyond that for the failed records of loops."""
+        if not isinstance(closing.__context__, GeneratorExit | None):
+            return False
+        if not self._repeats_failed_work:
+            return True
+        has_loops = any(self._watch_of(number).has_loops for number in tuple(self._working))
+        return has_loops or (self._block.has_loops and not self._block.has_failed)
 
     def end(self, caller: Worker | None) -> None:
         """Finish the records of the worker that closes the consumer, and of those that are done."""
         if self.signals and self.signals.was_interrupted():
             caller = None
-        for number, (_, worker, *_) in tuple(self._working.items()) if caller else ():
-            is_polled, watch = number == POLLS.number, self._watch_of(number)
-            if self._repeats_failed_work and (watch.has_failed or watch.is_in_doubt):
-                self._is_repeat_expected |= watch.has_failed
+        failed: dict[Partition, int] = {}
+        for number, work in tuple(self._working.items()) if caller else ():
+            if self._watch_of(number).has_failed:
+                failed |= self._core.unfinished(number)
                 continue
+            worker, is_polled = work.worker, number == POLLS.number
             is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
-            if worker.has_succeeded() or (is_callers and not worker.has_failed()):
+            is_done = (is_callers or work.is_ended_read) and not worker.has_failed()
+            if is_done or worker.has_succeeded():
                 self._core.finish(number, self._unseen(self._polled_by(number)))
-        if self._repeats_failed_work and not self._is_repeat_expected:
+        if failed:
+            _log.warning(_FAILED, "the group will read", _names(failed))
+        elif self._repeats_failed_work and not self._is_repeat_expected:
             self._report_repeats()
 
     def _watch_of(self, number: int) -> LoopWatch:
-        if (polled := self._polled_by(number)) is not None and polled.may_have_failed:
+        if (polled := self._polled_by(number)) is not None:
             return polled.watch
         return self._working.get(number, POLLS).watch  # Another thread may have removed it.
 
@@ -238,7 +284,7 @@ class Holders:
     def _was_handed_over(self, poller: Worker) -> bool:
         """Whether another thread has polled for this one, as with `asyncio.to_thread`."""
         reader = self.polled.thread if self.polled else None
-        return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
+        return isinstance(poller, ThreadWorker) and reader == threading.get_ident()
 
     def _report_repeats(self) -> None:
         if repeated := self._unfinished():
@@ -267,11 +313,10 @@ class Holders:
         return firsts
 
 
-def _note_end(holder: Holder, permit: _core.StepPermit, error: type[BaseException] | None) -> None:
-    holder.watch.note_end(error)
-    if holder.watch.has_failed:  # The core must not finish the record in a step of its own.
-        holder.is_noted = False
-        permit.revoke()
+def _need_full_step(holder: Holder, permit: _core.StepPermit) -> None:
+    """Keep the core from finishing a failed record in a step of its own."""
+    holder.is_noted = False
+    permit.revoke()
 
 
 def _names(offsets: dict[Partition, int]) -> str:

@@ -207,6 +207,19 @@ class OffsetCommits:
         else:
             yield from self.commit_last(partitions, limit)
 
+    def withdraw_unfinished(self, limit: float) -> Steps[None]:
+        """Move the group back where automatic commits have passed records that are unfinished."""
+        if not (self.are_automatic and self._committed):
+            return
+        self._automatic_revision.reset()
+        passed = {partition: at for partition, (at, _) in self._committed.copy().items()}
+        back = [row for row in self._new() if row.offset < passed.get(row.partition, 0)]
+        try:
+            if back:
+                yield from self._commit(back, limit)
+        except errors.KafkaError as error:
+            self._core.outages.report(f"the commits of a read() could not be withdrawn: {error}")
+
     def commit_finished(self, limit: float, only: set[Partition] | None = None) -> Steps[None]:
         """Wait for the sends of the work, and commit the finished records."""
         self._collect()

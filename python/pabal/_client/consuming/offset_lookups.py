@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 
 from pabal import _core, errors
@@ -43,10 +43,10 @@ def list_offsets(
 
 
 def settled_ends(
-    core: _core.Consumer, partitions: Sequence[Partition], limit: float
+    core: _core.Consumer, written: Mapping[Partition, int], limit: float
 ) -> Steps[dict[Partition, int]]:
-    """Return the ends of the readable records, with those of a commit that has just returned."""
-    written = yield from list_offsets(core, partitions, LOG_END, limit, includes_open=True)
+    """Return the ends of the readable records, after a short wait for them to reach ``written``."""
+    partitions = list(written)
     deadline = monotonic() + MARKER_SECONDS
     while True:
         ends = yield from list_offsets(core, partitions, LOG_END, limit)

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, SupportsIndex
 
-from pabal._client.consuming.loop_watch import LoopWatch
 from pabal._core import Record, WatchedList
 
 __all__ = ["PolledRecords"]
@@ -23,23 +22,6 @@ class PolledRecords(WatchedList):
     def _picked(self) -> set[int]:
         """The ids of the records that were taken without a loop."""
         return set()
-
-    @cached_property
-    def watch(self) -> LoopWatch:
-        """What is known about the work on the records."""
-        return LoopWatch()
-
-    def _note_first_step(self) -> None:
-        self.watch.note_first_step()
-        self.may_have_failed = True
-
-    def _note_last_step(self) -> None:
-        self.watch.note_last_step()
-        self.may_have_failed = self.watch.has_failed
-
-    def _note_end(self, error: type[BaseException] | None) -> None:
-        self.watch.note_end(error)
-        self.may_have_failed = self.watch.has_failed or self.watch.is_in_doubt
 
     def __getitem__(self, index: SupportsIndex | slice, /) -> Any:
         picked = super().__getitem__(index)
@@ -65,6 +47,6 @@ class PolledRecords(WatchedList):
 
     def unseen(self) -> list[Record]:
         """Return what loops have stopped short of, unless it was taken in another way."""
-        first = len(self) if self.thread is None else self.reached_count
+        first = self.reached_count if self.thread else len(self)
         rest = super().__getitem__(slice(first, None))
         return [record for record in rest if id(record) not in self._picked]

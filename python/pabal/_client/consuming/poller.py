@@ -28,6 +28,7 @@ from pabal._client.consuming.start_offsets import StartOffsets
 from pabal._client.consuming.subscription import Subscription
 from pabal._client.following import ConsumerFollower
 from pabal._client.renewals import Renewals
+from pabal._client.requests import Client
 from pabal._client.settings import RebalanceListener
 from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
 from pabal._core import ArrowBatch, Record, RecordList, RecordSieve
@@ -69,6 +70,7 @@ class Poller:
     def __init__(
         self,
         core: _core.Consumer,
+        servers: str,
         options: dict[str, Any],
         listeners: Mapping[str, RebalanceListener | None],
         since: Bound | None,
@@ -76,6 +78,10 @@ class Poller:
     ) -> None:
         self.core = core
         self.permit = core.permit
+        # Opens connections for the requests that the core does not make.
+        self.new_client = partial(
+            Client, servers, options["client_id"], credentials=options["credentials"]
+        )
         self.group: str | None = options["group_id"]
         self.max_poll_records: int = options["max_poll_records"]
         self.call_seconds: float = options["default_api_timeout_ms"] / 1000
@@ -98,6 +104,7 @@ class Poller:
         self.is_closed = False  # Closing has begun.
         self.read: object = None  # Identifies the read whose end offsets are set in the core.
         self.is_reading = False  # A read keeps the partitions and ends that it began with.
+        self.read_starts: dict[Partition, int] = {}  # Where its uncommitted records begin.
         self.held: set[Partition] = set()  # Paused for a feed, not by the user.
         self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
@@ -283,9 +290,14 @@ class Poller:
         """Continue at an offset. The records before it count as finished."""
         self.follow()
         self.core.seek(partition, at, reset_to)
-        self.core.finish_before(partition, at)
+        self.finish_before(partition, at)
         self.start.unplaced.discard(partition)
         self.commits.ahead.clear(partition)
+
+    def finish_before(self, partition: Partition, at: int) -> None:
+        """Note that the user has declared the records before an offset finished."""
+        self.core.finish_before(partition, at)
+        self.read_starts[partition] = at
 
     def rebalance(self) -> Steps[bool]:
         """Carry out a rebalance; False if there is none, or another task is doing that."""

@@ -16,8 +16,10 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.consuming.holders import POLLS, Holder, Worker
-from pabal._client.consuming.offset_lookups import Partition, list_offsets, settled_ends
+from pabal._client.consuming.offset_lookups import Partition, list_offsets
 from pabal._client.consuming.poller import Poller
+from pabal._client.consuming.read_ends import ReadEnds, read_ends
+from pabal._client.consuming.read_positions import handed_out
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._core import Record
 from pabal._protocol.partitions import TopicPartition
@@ -43,6 +45,9 @@ class RangeReader:
         self._request_seconds = min(self._timeout, poller.call_seconds)
         self._idle_seconds = 0.0  # Spent in `advance` since the last progress.
         self._stops: dict[Partition, int] = {}
+        self._hidden: dict[Partition, range] = {}
+        self.needs_all = True  # Whether records that an open transaction hides are an error.
+        self._unstarted: set[Partition] = set()  # Not yet in `Poller.read_starts`.
         self._replacement_count = self._core.replacement_count()
         self._rebalance_count = -1  # At the last look for new partitions.
         self._unread: dict[Partition, int] = {}  # The positions at the last wait.
@@ -59,6 +64,7 @@ class RangeReader:
         poller.ask_for_more(POLLS, caller)
         poller.end_read()
         poller.follow()
+        poller.read_starts = {}
         if ranges is not None:
             yield from self._assign(_checked(ranges))
         elif poller.subscription.joins_group or self._core.assignment():
@@ -91,14 +97,54 @@ class RangeReader:
         """Make a full step of the loop. Returns None at the end."""
         self._check_current()
         self._poller.ask_for_more(self.holder, caller)
-        if self._count == self.limit:
+        has_all = self._count == self.limit
+        if has_all:
             self.close()
         self._count += 1
         record = None
         while record is None and not self.is_done:
             record = yield from self.advance(lambda: self._poller.take_next(self.holder))
+        if record is None:
+            yield from self._end(caller, is_at_ends=not (has_all or self._poller.is_stopped))
+            return None
         self._poller.holders.note(self.holder, caller)
+        if self._unstarted:
+            self._note_starts(record)
         return record
+
+    def _note_starts(self, record: Record) -> None:
+        """Note the positions, which become known one by one. Quick steps would pass some unseen."""
+        starts = self._poller.read_starts
+        starts.setdefault((record.topic, record.partition), record.offset)
+        for row in handed_out(self._core):
+            starts.setdefault(row.partition, row.offset)
+        self._unstarted = self._unstarted.intersection(self._core.assignment()).difference(starts)
+        if self._unstarted:
+            self.holder.is_noted = False
+
+    def _end(self, caller: Worker, *, is_at_ends: bool) -> Steps[None]:
+        poller = self._poller
+        if poller.is_closed:
+            return
+        if is_at_ends:
+            self._check_complete()
+        if poller.group is not None:
+            poller.holders.note_ended_read(self.holder, caller, poller.read_starts)
+            yield from poller.commits.withdraw_unfinished(self._request_seconds)
+
+    def _check_complete(self) -> None:
+        """Fail as a whole, because a caller that collects the records loses them with the error."""
+        if not (self._hidden and self.needs_all):
+            return
+        paused = set(self._core.paused())
+        positions = {one: at for one, (at, *_) in self._core.states().items() if one not in paused}
+        try:
+            ReadEnds(self._stops, self._hidden).check_complete(positions)
+        except TimeoutError:
+            self.close()
+            for partition, start in self._poller.read_starts.items():
+                self._core.rewind(partition, start)
+            raise
 
     def next_batch(self, caller: Worker) -> Steps[list[Record]]:
         """Wait briefly for the next records."""
@@ -206,8 +252,10 @@ class RangeReader:
         rebalance_count = poller.rebalance_count
         new = list(set(self._core.assignment()).difference(self._stops))
         yield from self._refuse_unknown(new)
-        ends = yield from settled_ends(self._core, new, self._request_seconds)
+        ends, hidden = yield from read_ends(poller, new, self._request_seconds)
         self._stops = ends | self._stops
+        self._hidden |= hidden
+        self._unstarted.update(new)
         written = {topic for (topic, _), stop in self._stops.items() if stop > 0}
         yield from poller.subscription.warn_of_misspellings({topic for topic, _ in ends} - written)
         self._check_current()
@@ -221,6 +269,8 @@ class RangeReader:
                     "client may have deleted the topic, which was then created again",
                     *(*one, position),
                 )
+        if self.limit is None:  # Otherwise the limit may come before the transaction.
+            self._check_complete()
 
     def _refuse_unknown(self, partitions: list[Partition]) -> Steps[None]:
         for topic, highest in dict(sorted(partitions)).items():

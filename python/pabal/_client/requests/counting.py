@@ -12,11 +12,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import NamedTuple
 
+from pabal._client.requests import topics as topic_requests
 from pabal._client.requests.client import Client
 from pabal._client.requests.results import REFUSALS, Message
 from pabal._client.requests.routes import LEADER, of_partition
 from pabal._client.requests.sending import Api, ask
-from pabal._protocol.data_files.batches import CorruptFileError, batch_in
+from pabal._protocol.data_files.batches import CorruptFileError, batch_in, batches_in
 from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
@@ -27,6 +28,7 @@ __all__ = [
     "count_records",
     "count_thoroughly",
     "fetched_parts",
+    "has_committed",
 ]
 
 FETCH = Api("Fetch", "reading committed records", "0.11", "READ", LEADER, explain=of_partition)
@@ -128,6 +130,34 @@ def ageless(ends: Mapping[Mark, int], tallies: Mapping[Mark, Tally]) -> int:
         bool(one.records or one.refusal or one.is_at_stable_end or one.until == ends[mark])
         for mark, one in tallies.items()
     )
+
+
+def has_committed(client: Client, partition: TopicPartition, offsets: range) -> bool:
+    """Whether offsets behind an open transaction hold a record that is certain to be read."""
+    topic_id = topic_requests.describe(client, partition.topic).id
+
+    def request(marks: list[Mark]) -> Message:
+        part = {"fetchOffset": marks[0].offset, "partitionMaxBytes": _LARGEST_FETCH_BYTES}
+        parts = [{"partition": partition.partition, **part}]
+        return {"topics": [{"topic": partition.topic, "topicId": topic_id, "partitions": parts}]}
+
+    writers: set[int] = set()  # The producers whose transactions have records so far.
+    at = offsets.start
+    while at < offsets.stop:
+        part = ask(client, FETCH, [Mark(*partition, at, topic_id)], request, fetched_parts).one()
+        if not (batches := list(batches_in(part["records"] or b""))):
+            break
+        for batch in (one for one in batches if one.base_offset < offsets.stop and one.count):
+            if not (batch.transactional or batch.control):
+                return True
+            if not batch.control:
+                writers.add(batch.producer_id)
+            elif batch.producer_id in writers:
+                if any(batch.control_of(marker)[0] == "COMMIT" for marker in batch.records()):
+                    return True
+                writers.remove(batch.producer_id)
+        at = batches[-1].last_offset + 1
+    return False
 
 
 def _in_turns(marks: list[Mark], _: int) -> Iterable[list[Mark]]:

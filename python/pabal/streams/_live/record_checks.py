@@ -6,6 +6,7 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping
 
 from pabal import _core
+from pabal._client.consuming.consumer import read_visible
 from pabal._client.producing.partitioners import partition_for
 from pabal._protocol.descriptions import TopicPartition
 from pabal.errors import PabalError
@@ -80,7 +81,7 @@ def check_positions(clients: Clients, plan: _core.Plan, counts: Mapping[str, int
         return
     with clients.consumer(**_SMALL_FETCHES) as consumer:
         consumer.assign(filled)
-        record = next(consumer.read(timeout=clients.timeout), None)
+        record = next(read_visible(consumer, timeout=clients.timeout), None)
     if record is not None and not has_positions():
         raise UnsuitableTopicError(
             f"{record.topic} has state, but the group {plan.id} has no committed offsets: they "
@@ -93,7 +94,7 @@ def read_entries(clients: Clients, changelog: str) -> Iterator[tuple[bytes, bool
     """Yield the key of each committed record of a changelog, and whether it has a value."""
     with clients.consumer() as consumer:
         consumer.assign(clients.admin.list_offsets(changelog))
-        for record in consumer.read(timeout=clients.timeout):
+        for record in read_visible(consumer, timeout=clients.timeout):
             yield record.key, record.value is not None
 
 

@@ -12,6 +12,7 @@ from pabal import _core
 from pabal._base.arguments import whole
 from pabal._base.real_time import since_1970
 from pabal._base.display import html_table
+from pabal._client.consuming.consumer import read_visible
 from pabal.streams._building.collations import check_comparisons
 from pabal.streams._failures import FailureHandler
 from pabal.streams._building.catalog import ClusterCatalog
@@ -87,7 +88,7 @@ def _batches(
     """Yield the records of each topic up to its current end, in batches that grow."""
     for topic, count in counts.items():
         consumer.assign((topic, partition) for partition in range(count))
-        records, size = islice(consumer.read(), _MOST_RECORDS), max(first_size, 1)
+        records, size = islice(read_visible(consumer), _MOST_RECORDS), max(first_size, 1)
         while batch := list(islice(records, min(size, _MOST_RECORDS))):
             yield topic, [(r.key, r.value, r.headers, r.timestamp, r.partition) for r in batch]
             size *= 2
