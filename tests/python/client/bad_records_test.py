@@ -180,7 +180,7 @@ def test_records_that_a_signal_has_kept_from_the_program_come_again(
             patch.setattr(Holders, "note", time_out)
             with pytest.raises(TimeoutError):
                 step(consumer)
-        assert consumer.position((topic.name, 0)) > 0
+        assert consumer.metrics()["records_total"] > 0
         assert consumer.poll(PATIENCE, 1)[0].offset == 0
         assert [record.offset for record in islice(consumer, 2)] == [1, 2]
     assert committed(cluster, topic) == 3

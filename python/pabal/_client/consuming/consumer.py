@@ -295,7 +295,7 @@ class Consumer(Connected):
             if isinstance(error, RuntimeError) and poller.is_closed and not was_closed:
                 return []  # Another thread has closed the consumer during the wait.
             if poller.holders.polled and poller.holders.polled is not earlier:
-                self._core.take_back(POLLS.number)  # A signal's handler has raised after the taking.
+                self._core.take_back(POLLS.number)  # A signal's handler has raised since.
             raise
 
     def poll_arrow(self, timeout: Duration = 0.0, limit: int = ARROW_RECORDS) -> ArrowBatch:
