@@ -12,6 +12,7 @@ from functools import Placeholder, partial
 from itertools import islice
 from sys import monitoring
 from types import CodeType
+from typing import Any
 
 from pabal import _core
 
@@ -42,8 +43,8 @@ def start_monitoring() -> None:
             )
         for event, callback in _CALLBACKS.items():
             monitoring.register_callback(tool, event, callback)
-        events = sum(_CALLBACKS)
-        _core.monitor_loops_with(partial(monitoring.set_local_events, tool, Placeholder, events))
+        arguments: tuple[Any, ...] = tool, Placeholder, sum(_CALLBACKS)
+        _core.monitor_loops_with(partial(monitoring.set_local_events, *arguments))
         if users[tool] is None:
             monitoring.use_tool_id(tool, _TOOL_NAME)
 
