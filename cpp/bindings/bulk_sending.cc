@@ -132,10 +132,10 @@ std::string bulk_delivery_repr(const BulkDelivery& delivery) {
 }  // namespace
 
 void send_lists(RecordAppender& appender, const std::string& topic, const py::list& values,
-                        const std::optional<py::list>& keys, const py::object& partition,
-                        const std::optional<py::list>& timestamps, const py::object& headers,
-                        bool wait, const std::optional<py::list>& other_headers,
-                        const py::object& complete, BulkDelivery* delivery) {
+                const std::optional<py::list>& keys, const py::object& partition,
+                const std::optional<py::list>& timestamps, const py::object& headers, bool wait,
+                const std::optional<py::list>& other_headers, const py::object& complete,
+                BulkDelivery* delivery) {
     const std::size_t count = values.size();
     ASSERT((!keys || keys->size() == count) && (!timestamps || timestamps->size() == count),
            "keys and timestamps have the length of values");
@@ -177,10 +177,9 @@ void send_lists(RecordAppender& appender, const std::string& topic, const py::li
 }
 
 bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* rows,
-              const py::object& partition, const py::object& headers,
-              const py::object& complete, const std::function<bool()>& may_go_on,
-              BulkDelivery* delivery) {
-    const auto where = partition_argument(partition);
+              const py::object& partition, const py::object& headers, const py::object& complete,
+              const std::function<bool()>& may_go_on, BulkDelivery* delivery) {
+    const auto given = partition_argument(partition);
     CallHeaders all_headers(headers, complete);
     while (may_go_on()) {
         const RowRecords::Encoded* const row = rows->next();
@@ -191,6 +190,7 @@ bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* ro
         const NewRecord record{part_bytes(row->value, "value", &value),
                                part_bytes(row->key, "key", &key), time,
                                all_headers.of(rows->other_headers())};
+        const auto where = row->partition < 0 ? given : std::optional<std::int64_t>(row->partition);
         const auto appended = appender.append(topic, where, record, block_until_change);
         if (!appended.ok()) raise_at(appended.error(), rows->count());
         delivery->add(appended->delivery, appended->index);

@@ -27,8 +27,8 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-constexpr std::array row_attributes{"topic", "partition", "offset", "timestamp",
-                                    "key",   "value",     "headers"};
+constexpr std::array row_attributes{"topic", "partition", "offset",  "timestamp", "key",
+                                    "value", "headers",   "_source", "_read_key"};
 // A name, and a value; nothing stands for any value.
 using HeaderPattern = std::pair<std::string, std::optional<std::string>>;
 
@@ -54,14 +54,16 @@ py::object plain_text(std::string_view bytes) {
 class RowIterator {
 public:
     RowIterator(const py::iterable& lists, py::object row_of, bool has_shortcut,
-                bool has_plain_values, py::dict protobuf, py::object keep, py::type row_class,
-                py::type headers_class, py::type number_class, std::vector<HeaderPattern> unusual)
+                bool has_plain_values, py::dict protobuf, py::object keep, py::object source,
+                py::type row_class, py::type headers_class, py::type number_class,
+                std::vector<HeaderPattern> unusual)
         : lists_(py::iter(lists)),
           row_of_(std::move(row_of)),
           has_shortcut_(has_shortcut),
           has_plain_values_(has_plain_values),
           protobuf_(std::move(protobuf)),
           keep_(std::move(keep)),
+          source_(std::move(source)),
           row_class_(std::move(row_class)),
           headers_class_(std::move(headers_class)),
           number_class_(std::move(number_class)),
@@ -130,9 +132,11 @@ private:
             py::int_(slice_.batch->partition.value()),
             py::int_(parts.offset),
             timestamp_object_,
-            std::move(key),
+            key,
             std::move(value),
-            std::move(headers)};
+            std::move(headers),
+            source_,
+            key};
         py::object row = allocated(row_class_);
         for (std::size_t index = 0; index < slots_.size(); ++index) {
             char* const slot = reinterpret_cast<char*>(row.ptr()) + slots_[index];
@@ -204,6 +208,7 @@ private:
     bool has_plain_values_;  // False if every value must have a schema.
     py::dict protobuf_;      // The reader for each prefix. `row_of_` adds those that it meets.
     py::object keep_;        // Gets each row that has a schema, with its key and value as bytes.
+    py::object source_;      // What a copy needs to know of the rows' topic.
     py::type row_class_;
     py::type headers_class_;
     py::type number_class_;
@@ -287,10 +292,10 @@ void bind_row_iterator(py::module_& module) {
         type->ht_type.tp_iternext = next_row;
     });
     py::class_<RowIterator>(module, "RowIterator", iterating)
-        .def(py::init<const py::iterable&, py::object, bool, bool, py::dict, py::object, py::type,
-                      py::type, py::type, std::vector<HeaderPattern>>(),
+        .def(py::init<const py::iterable&, py::object, bool, bool, py::dict, py::object, py::object,
+                      py::type, py::type, py::type, std::vector<HeaderPattern>>(),
              py::arg("lists"), py::arg("row_of"), py::arg("has_shortcut"),
-             py::arg("has_plain_values"), py::arg("protobuf"), py::arg("keep"),
+             py::arg("has_plain_values"), py::arg("protobuf"), py::arg("keep"), py::arg("source"),
              py::arg("row_class"), py::arg("headers_class"), py::arg("number_class"),
              py::arg("unusual_headers"))
         .def_property_readonly("positions", &RowIterator::positions)

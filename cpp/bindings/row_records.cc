@@ -93,7 +93,9 @@ py::tuple RowRecords::take(std::size_t most) {
     py::list keys;
     py::list times;
     py::list others;
+    py::list partitions;
     bool has_others = false;
+    bool has_partitions = false;
     for (std::size_t bytes = 0; most > 0 && bytes < most_taken_bytes; --most) {
         const Encoded* const record = next();
         if (record == nullptr) break;
@@ -105,10 +107,14 @@ py::tuple RowRecords::take(std::size_t most) {
         if (record->time >= 0) times.append(record->time);
         others.append(has_other_headers_ ? headers_ : py::none());
         has_others = has_others || has_other_headers_;
+        partitions.append(record->partition < 0 ? py::object(py::none())
+                                                : py::int_(record->partition));
+        has_partitions = has_partitions || record->partition >= 0;
         count_taken();
     }
     return py::make_tuple(values, keys, times.empty() ? py::object(py::none()) : times,
-                          has_others ? py::object(others) : py::none());
+                          has_others ? py::object(others) : py::none(),
+                          has_partitions ? py::object(partitions) : py::none());
 }
 
 bool RowRecords::fetch() {
@@ -183,6 +189,7 @@ py::object RowRecords::encode_fields(const py::object& content) {
 bool RowRecords::find_key_and_time(PyObject* row, const py::object& fields) {
     record_.key = {};
     record_.time = -1;
+    record_.partition = -1;
     bool is_plain = !has_key_;
     if (!key_field_.is_none()) {
         PyObject* key = field_in(fields, key_field_);
@@ -225,8 +232,11 @@ void RowRecords::ask_python(PyObject* row, const py::object& fields) {
     const py::int_ index(count_);
     const py::tuple record =
         call_python(record_of_, std::array{index.ptr(), row, copy.ptr(), json.ptr()});
-    record_ = {{.object = record[0]}, {.object = record[1]}, record[2].cast<std::int64_t>()};
-    headers_ = record[3];
+    record_ = {{.object = record[0]},
+               {.object = record[1]},
+               record[2].cast<std::int64_t>(),
+               record[3].cast<std::int32_t>()};
+    headers_ = record[4];
 }
 
 void bind_row_records(py::module_& module) {

@@ -33,7 +33,8 @@ public:
     struct Encoded {
         Part value;
         Part key;
-        std::int64_t time = -1;  // In milliseconds; negative if the row has none.
+        std::int64_t time = -1;       // In milliseconds; negative if the row has none.
+        std::int32_t partition = -1;  // Negative unless it is a copy that keeps its partition.
     };
 
     // pabal.tables._writing.chunks has the functions.
@@ -52,8 +53,8 @@ public:
     }
     // Returns the headers of the record that `next` has returned, unless they are those of the run.
     pybind11::handle other_headers() const { return has_other_headers_ ? headers_.ptr() : nullptr; }
-    // Returns lists with the next values, keys, times and `other_headers`. Each of the last two is
-    // None if no record has any. The lists end early if they hold many bytes.
+    // Returns lists with the next values, keys, times, `other_headers` and partitions. Each of the
+    // last three is None if no record has any. The lists end early if they hold many bytes.
     pybind11::tuple take(std::size_t most);
 
     // From now on, each record gets the iterator's next key, or this time.

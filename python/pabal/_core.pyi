@@ -794,7 +794,7 @@ class RowRecords:
         rows: Iterable[object],
         record_of: Callable[
             [int, object, dict[str, Any] | None, bytes | None],
-            tuple[bytes | None, bytes | None, int, object],
+            tuple[bytes | None, bytes | None, int, int, object],
         ],
         refuse: Callable[[int, BaseException], None],
         key_and_time_of: Callable[[int, object, dict[str, Any]], tuple[bytes | None, int]],
@@ -808,7 +808,13 @@ class RowRecords:
     def begin_run(self, most: int, /) -> Sequence[tuple[str, bytes | None]] | None: ...
     def take(
         self, most: int, /
-    ) -> tuple[list[bytes | None], list[bytes | None], list[int] | None, list[Any] | None]: ...
+    ) -> tuple[
+        list[bytes | None],
+        list[bytes | None],
+        list[int] | None,
+        list[Any] | None,
+        list[int | None] | None,
+    ]: ...
     def replace_keys(self, keys: Iterator[bytes | None], /) -> None: ...
     def replace_time(self, time: int, /) -> None: ...
     def limit_times(self, start: int, stop: int, /) -> None: ...
@@ -824,6 +830,7 @@ class RowIterator:
         has_plain_values: bool,
         protobuf: dict[bytes, ProtobufReader],
         keep: Callable[[Any, bytes | None, bytes], None],
+        source: object,
         row_class: type,
         headers_class: type,
         number_class: type,
@@ -852,8 +859,9 @@ class NewestRecords:
     def has_deletes(self) -> bool: ...
     def spread_keys(self, most: int, /) -> list[tuple[bytes, int]]: ...
     def set_growth(
-        self, partitioner: KeyPartitioner, partition_counts: list[int], overlap_ms: int, /
+        self, partitioner: KeyPartitioner, partition_counts: list[int], overrules_time: bool, /
     ) -> None: ...
+    def trust_timestamps(self) -> None: ...
     def result(self) -> tuple[OffsetSet, list[list[int]]]: ...
 
 LAYOUT_HEADERS: tuple[str, ...]

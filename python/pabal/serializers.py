@@ -14,6 +14,7 @@ b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
 {'id': 1}
 """
 
+from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.serializers import (
     RegistryUnavailableError,
     SerializationError,
@@ -34,6 +35,7 @@ from pabal._client.serializing.serializers import (
     uuid_deserializer,
     uuid_serializer,
 )
+from pabal._keys.spelling import key_like
 
 __all__ = [
     "RegistryUnavailableError",
@@ -46,6 +48,8 @@ __all__ = [
     "integer_serializer",
     "json_deserializer",
     "json_serializer",
+    "key_bytes",
+    "key_like",
     "long_deserializer",
     "long_serializer",
     "short_deserializer",

@@ -58,8 +58,7 @@ void for_each_pair(const RecordList& records, const RecordList& changes, Visit v
 struct Growth {
     record::KeyPartitioner partitioner = record::KeyPartitioner::murmur2;
     std::vector<std::int32_t> partition_counts;  // Ascending; empty if growth does not explain it.
-    // For so many milliseconds, a producer may still have used the earlier number of partitions.
-    std::int64_t overlap = 0;
+    bool overrules_time = false;                 // Only if the caller has asked for that.
 
     // Returns the lowest and the highest number of partitions that put the key there, or zeros.
     std::pair<std::int32_t, std::int32_t> counts_for(std::string_view key,
@@ -131,9 +130,12 @@ public:
     }
 
     void set_growth(record::KeyPartitioner partitioner, std::vector<std::int32_t> partition_counts,
-                    std::int64_t overlap) {
-        growth_ = {partitioner, std::move(partition_counts), overlap};
+                    bool overrules_time) {
+        growth_ = {partitioner, std::move(partition_counts), overrules_time};
     }
+
+    // From now on, the timestamps order versions even if they do not rise within a partition.
+    void trust_timestamps() { trusts_timestamps_ = true; }
 
     // Returns the offsets of the newest records, and for each key whose newest record is not known,
     // the partition and the offset of one candidate and of another.
@@ -248,11 +250,10 @@ private:
         const bool are_apart = last < other_first || other_last < first;
         if (first == 0 || other_first == 0 || !are_apart || one.key_hash != other.key_hash) {
             // A record with an earlier time of an event may have been written at any time since.
-            return one.timestamp > other.reached;
+            return one.timestamp > (trusts_timestamps_ ? other.timestamp : other.reached);
         }
         // A producer that has not seen the growth looks like a correction with an earlier time.
-        return first > other_first && (other.timestamp <= one.timestamp ||
-                                       other.timestamp - growth_.overlap > one.timestamp);
+        return first > other_first && (growth_.overrules_time || other.timestamp <= one.timestamp);
     }
 
     const Identifier& identifier_of(const SlicedRecord& record, std::string_view shape) {
@@ -348,6 +349,7 @@ private:
     // The stored bytes of the keys that are in several partitions.
     std::unordered_map<std::string, std::string> spread_;
     Growth growth_;
+    bool trusts_timestamps_ = false;
     std::map<std::int32_t, std::int64_t> reached_;  // By partition; see `Version`.
     std::vector<Arrival> arrivals_;
     // Cached, because most records have exactly the headers of the record before them.
@@ -373,6 +375,7 @@ void bind_newest_records(py::module_& module) {
         .def_property_readonly("has_deletes", &NewestRecords::has_deletes)
         .def("spread_keys", &NewestRecords::spread_keys)
         .def("set_growth", &NewestRecords::set_growth)
+        .def("trust_timestamps", &NewestRecords::trust_timestamps)
         .def("result", &NewestRecords::result);
     module.def("key_value", [](std::string_view key, py::handle recipe) {
         KeyReader reader;

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, cast
 from pabal import _core
 from pabal._base.display import progress_line
 from pabal._base.plurals import counted
-from pabal._cli.clients import given_settings
 from pabal._cli.connection import connected, security_settings, servers_of, user_errors
 from pabal._cli.line_sender import Lines, LineSender, runs_of
 from pabal._cli.parser import CommandParser, partition
@@ -27,21 +26,18 @@ from pabal._cli.text_serializers import (
     registry_of,
     serializers_of,
 )
-from pabal._client import requests
-from pabal._client.client_config import PRODUCER
 from pabal._client.producing.producer import Producer, core_of
 from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Serializer, serialized
-from pabal.errors import KafkaError, PabalError, UnknownTopicOrPartitionError
+from pabal.errors import KafkaError, PabalError
 from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 from pabal._rows.json_values import from_json
 from pabal._rows.registry_formats import PARTS
 
 if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
+    from pabal._cli.produced_keys import ProducedKeys
     from pabal.tables._files.csv_rows import CsvFormat
-    from pabal.tables._writing.chunks import Recipe
-    from pabal.tables._writing.key_format import KeyFormat
 
 __all__ = ["add_options"]
 
@@ -108,7 +104,10 @@ def add_options(parser: CommandParser) -> None:
         "--totals", choices=["skip", "keep"], help="csv: what to do with a row such as Total,45"
     )
     parser.add_argument(
-        "--key", metavar="NAME,...", help="the fields of JSON lines, or CSV columns, with the key"
+        "--key", metavar="NAME,...", help="the fields of JSON lines, or CSV columns, with the key; a nested field is e.g. data.id"
+    )
+    parser.add_argument(
+        "--key-like", metavar="EXAMPLE", help='spell the keys like this one, e.g. {"id":1}'
     )
     parser.add_argument(
         "-K", "--key-separator", metavar="TEXT", help="a line is a key, this text, and a value"
@@ -151,6 +150,8 @@ def _produce(options: Namespace) -> int:
             'with --format json, the key is the field "key"; to send each line as a value, with '
             f"the key in its field {options.key}, leave out --format json"
         )
+    if options.key_like is not None and options.key_serializer:
+        raise PabalError("use either --key-like or --key-serializer")
     form = _csv_format(options)
     with ExitStack() as stack:
         file = cast(BufferedReader, sys.stdin.buffer)
@@ -170,18 +171,22 @@ def _produce(options: Namespace) -> int:
             copy.seek(0)
             file = cast(BufferedReader, copy)
         serializers = serializers_of(options) | _registered_serializers(options)
-        shown = _key_format(options)
-        chosen: dict[str, Any] = {}
-        if shown and "partitioner" not in given_settings(options, PRODUCER):
-            chosen["partitioner"] = shown.partitioner
-        producer = stack.enter_context(open_producer(options, "pabal-produce", **chosen))
+        keys = None
+        if options.format == "json" or options.key is not None or options.key_separator is not None:
+            from pabal._cli.produced_keys import ProducedKeys
+
+            keys = ProducedKeys(options, has_serializer="key" in serializers)
+            serializers |= keys.serializers()
+        producer = stack.enter_context(open_producer(options, "pabal-produce"))
         name = "the input" if options.file in (None, "-") else options.file
         try:
             reader = LineReader(unpacked(file), options.encoding)
             if form:
-                batches, line_numbers = _csv_batches(name, reader, form, options, shown)
+                batches, line_numbers = _csv_batches(name, reader, form, options, keys)
             else:
-                batches, line_numbers = _text_batches(reader, options, shown), list
+                batches, line_numbers = _text_batches(reader, options, keys), list
+            if keys:
+                batches = keys.checked(batches)
             if options.format == "json" and options.check_times:
                 admin = stack.enter_context(connected(options))
                 batches = _checking_times(batches, admin, options.topic, core_of(producer).now())
@@ -242,21 +247,6 @@ def _refuse_dump(options: Namespace, line: bytes) -> None:
         except ValueError:
             names = ()
         _refuse_export(options, names)
-
-
-def _key_format(options: Namespace) -> KeyFormat | None:
-    """How the topic's keys are spelled and placed, if the records may have keys."""
-    if options.format != "json" and options.key is None and options.key_separator is None:
-        return None
-    from pabal.tables._writing.key_format import KeySampler
-
-    # The brokers may create a missing topic on request.
-    with connected(options) as admin, suppress(UnknownTopicOrPartitionError):
-        described = requests.topics.describe(admin, options.topic)
-        login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
-        found = KeySampler().format_of(described, admin, login)
-        return found._replace(spelling=None) if options.key_serializer else found
-    return None
 
 
 def _converted(lines: Lines, part: str, results: Iterable[Any]) -> Iterator[Lines]:
@@ -325,14 +315,14 @@ def _csv_format(options: Namespace) -> CsvFormat | None:
 
 
 def _text_batches(
-    reader: LineReader, options: Namespace, shown: KeyFormat | None
+    reader: LineReader, options: Namespace, keys: ProducedKeys | None
 ) -> Iterator[Lines]:
     """The records of plain lines or of JSON, up to the first line that is not understood."""
     batches = _read(reader, options)
     if options.format == "json":
         return _of_dump(batches)
-    if options.key is not None:
-        return _keyed_json(batches, options, shown)
+    if keys and options.key is not None:
+        return _keyed_json(batches, keys)
     return batches if options.key_separator is None else _split(batches, options.key_separator)
 
 
@@ -377,10 +367,9 @@ def _of_dump(batches: Iterable[Lines]) -> Iterator[Lines]:
             yield from runs_of(parsed.numbers, parsed.values)
 
 
-def _keyed_json(
-    batches: Iterable[Lines], options: Namespace, shown: KeyFormat | None
-) -> Iterator[Lines]:
+def _keyed_json(batches: Iterable[Lines], produced: ProducedKeys) -> Iterator[Lines]:
     """Each JSON line as it is, with the key from its fields."""
+    from pabal._keys.fields import column_of
     from pabal.tables._files.text_files import keys_of
 
     recipe = None
@@ -393,8 +382,8 @@ def _keyed_json(
                 "ann:tea, use --key-separator"
             )
         row = from_json(line, "the line")
-        recipe = recipe or _keyed(options, row, shown)
-        if missing := [name for name in recipe.key_fields if name not in row]:
+        recipe = recipe or produced.recipe_for(row)
+        if missing := [name for name in recipe.key_fields if column_of(name, row) not in row]:
             raise ValueError(f"--key: there is no field {missing[0]!r}")
         return recipe.key_of(row)
 
@@ -411,7 +400,7 @@ def _keyed_json(
 
 
 def _csv_batches(
-    name: str, reader: LineReader, form: CsvFormat, options: Namespace, shown: KeyFormat | None
+    name: str, reader: LineReader, form: CsvFormat, options: Namespace, keyed: ProducedKeys | None
 ) -> tuple[Iterator[Lines], Callable[[Sequence[int]], list[int]]]:
     """The rows of a CSV file, numbered from 1, and what finds the lines of such numbers.
 
@@ -424,9 +413,8 @@ def _csv_batches(
     from pabal._rows.column_types import type_named
 
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
-    padded = shown.padded_fields if shown else ()
     try:
-        table, kinds, texts = read_csv(reader, form, [n for n in key_fields if n not in padded])
+        table, kinds, texts = read_csv(reader, form, key_fields)
     except BadRowError as error:
         raise PabalError(f"{error}; nothing was sent") from None
     for note in table.notes():
@@ -435,7 +423,9 @@ def _csv_batches(
         _refuse_export(options, kinds)
     types = {column: type_named(kind) for column, kind in kinds.items()}
     headers = [(changes.COLUMNS, changes.encode_columns(kinds))]
-    recipe = None if options.key is None else _keyed(options, kinds, shown)
+    recipe = keyed.recipe_for(kinds) if keyed else None
+    if recipe:
+        recipe.note_padded(name for name, column in table.columns.items() if column.is_padded_key)
 
     def batches(count: int = 0) -> Iterator[Lines]:
         for values in texts:
@@ -448,20 +438,6 @@ def _csv_batches(
         return [lines[row] for row in rows]
 
     return batches(), line_numbers
-
-
-def _keyed(options: Namespace, columns: Collection[str], shown: KeyFormat | None) -> Recipe:
-    """Encodes keys as `pabal.Topic.write` does, so that both choose the same partitions."""
-    from pabal.tables._writing.chunks import Recipe
-
-    names = [options.key] if options.key in columns else options.key.split(",")
-    if missing := [name for name in names if name not in columns]:
-        part = "column" if options.format == "csv" else "field"
-        raise PabalError(f"--key: there is no {part} {missing[0]!r}, only {', '.join(columns)}")
-    recipe = Recipe(options.topic, names)
-    if shown:
-        recipe.follow(shown)
-    return recipe
 
 
 def _send_lines(

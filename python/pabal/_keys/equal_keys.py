@@ -19,7 +19,7 @@ from pabal._keys.values import KeyValues, Recipe, is_read_by_core, parsed_key
 from pabal._rows.decoding import key_text
 from pabal._rows.layout import Layout
 
-__all__ = ["NOT_JSON", "EqualKeys", "has_two_spellings", "spelling_of"]
+__all__ = ["NOT_JSON", "EqualKeys", "has_two_spellings", "pattern_of"]
 
 NOT_JSON = r"[^{\[](?s:.*)|"  # The spelling of a key that is neither an object nor an array.
 
@@ -33,12 +33,12 @@ _TOKEN = re.compile(rf"{_TEXT}\s*:|{_PADDED}|{_GROUPS}|(?P<null>null)|(?s:.)", r
 _escaped: Callable[[str], str] = lru_cache(maxsize=256)(re.escape)
 
 
-def spelling_of(key: str) -> str:
+def pattern_of(key: str) -> str:
     """Return a pattern, for Python and for Arrow, that matches the keys with this one's spelling.
 
     Examples
     --------
-    >>> spelling = spelling_of('{"id":1}')
+    >>> spelling = pattern_of('{"id":1}')
     >>> [bool(re.fullmatch(spelling, key)) for key in ('{"id":25}', '{"id": 1}', '{"id":1.0}')]
     [True, False, False]
     """
@@ -68,7 +68,7 @@ def has_two_spellings(keys: Sequence[bytes]) -> bool:
     >>> has_two_spellings([b'{"id":1}', b"2"]), has_two_spellings([b'{"x":1}', b'{"x":1.5}'])
     (True, False)
     """
-    examples = {spelling_of(key_text(key)): key for key in keys}.values()
+    examples = {pattern_of(key_text(key)): key for key in keys}.values()
     return any(_core.has_other_spelling(keys, key) for key in islice(examples, _MOST_EXAMPLES))
 
 
@@ -92,12 +92,12 @@ class EqualKeys:
         self._values = KeyValues()
         self._examples: dict[str, _Example] = {}  # By spelling.
         self._recipes: dict[str, Recipe] = {}  # Of the spellings that the core can read.
-        self._keys = {key: spelling_of(key) for key in keys}
+        self._keys = {key: pattern_of(key) for key in keys}
         self._by_value: dict[bytes, str] = {}
 
     def find(self, others: Sequence[str]) -> dict[str, str]:
         """Return the first of the keys that has the same value, for each of ``others`` with one."""
-        spellings = {key: spelling_of(key) for key in others}
+        spellings = {key: pattern_of(key) for key in others}
         self._learn(spellings if self._examples else self._keys | spellings)
         found = {key: self._by_value.get(self._value(key, spellings[key])) for key in spellings}
         return {key: first for key, first in found.items() if first is not None}

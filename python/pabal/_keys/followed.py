@@ -1,78 +1,67 @@
-"""Lets a new file source or program spell its keys as those of its topic are spelled.
+"""Decides which spelling and hash a new file source or program takes over from its topic.
 
 Such a writer has to replace and delete its own records later, whatever others write meanwhile. So
-it looks at the topic once, and stores a spelling that is not its own.
+it looks at the topic once, and records the result. It refuses a topic whose keys disagree.
 """
 
-from __future__ import annotations
-
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, replace
-from typing import Any
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from pabal._client.settings import PartitionerName
-from pabal._keys.placement import explain
-from pabal._keys.spelling import Spelling, spelling_in
-from pabal._protocol.records import Record
+from pabal._keys.look import Look, patient_look
+from pabal._keys.placement import CLEAR_SHARE, HASHES
+from pabal._keys.spelling import Spelling
+from pabal.admin._admin import client_of
 from pabal.admin._internal_topics.clients import Clients
-from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
-
-_SAMPLE_COUNT = 200
-_SMALL_FETCHES = {"max_partition_fetch_bytes": 1 << 16, "fetch_max_wait_ms": 10}
-_KINDS: dict[str, type] = {"integer": int, "text": str}
+from pabal.errors import UnknownTopicOrPartitionError
 
 
-def topic_spelling(clients: Clients, topic: str, names: Sequence[str]) -> Spelling | None:
-    """Return the spelling of a topic's newest keys, if they have one, and these fields."""
+def first_look(clients: Clients, topic: str) -> Look:
+    """Return the look at a topic, which may not exist yet."""
     try:
-        found = spelling_in(_newest(clients, topic))
-    except UnknownTopicOrPartitionError, TopicAuthorizationFailedError:
-        return None  # A writer need not be allowed to read.
-    if found is None or not found.fits(names):
-        return None
-    return replace(found, names=found.names or tuple(names))
+        described = clients.admin.describe_topic(topic)
+    except UnknownTopicOrPartitionError:
+        return Look()
+    return patient_look(client_of(clients.admin), clients.consumer, described, clients.timeout)
 
 
-def topic_partitioner(clients: Clients, topic: str) -> PartitionerName | None:
-    """Return the partitioner that has clearly placed a topic's newest keys, unless it is Java's."""
-    try:
-        count = len(clients.admin.describe_topic(topic).partitions)
-        records = _newest(clients, topic) if count > 1 else []
-    except UnknownTopicOrPartitionError, TopicAuthorizationFailedError:
-        return None
-    match explain(sorted({(one.key, one.partition) for one in records if one.key}), count):
-        case [(name, found)], True if name != "java" and found == count:
-            return name
+def followed_spelling(
+    look: Look,
+    topic: str,
+    names: Sequence[str],
+    is_own: Callable[[Spelling], bool],
+    argument: Callable[[Spelling], str],
+) -> Spelling | None:
+    """Return the spelling of the keys with these fields, unless it is the writer's own.
+
+    If they have several, raise a `ValueError` with the ``argument`` that chooses each.
+    """
+    families = [family for family in look.families if family.spelling.fits(names)]
+    found = [replace(one.spelling, names=one.spelling.names or tuple(names)) for one in families]
+    own_count = sum(one.key_count for one, it in zip(families, found, strict=True) if is_own(it))
+    if own_count >= CLEAR_SHARE * sum(family.key_count for family in families):
+        return None  # Nothing is taken over, so a few other keys decide nothing.
+    if len(found) > 1:
+        raise ValueError(
+            f"the keys of {topic} have several spellings, so new records might not replace the "
+            f"earlier ones of their keys: choose {argument(found[0])}, as most of them have, or "
+            f"{argument(found[1])}"
+        )
+    return found[0]
+
+
+def followed_partitioner(look: Look, topic: str) -> PartitionerName | None:
+    """Return the keys' partitioner unless it is Java's, or raise a `ValueError` for several."""
+    rules, is_certain, growth, prevailing = look.placement
+    if prevailing == "java":
+        return None  # Nothing is taken over, so a few other keys decide nothing.
+    if prevailing and growth and growth.is_certain:
+        return prevailing
+    shown = [rule.partitioner for rule in rules if is_certain and rule.partition_count > 1]
+    if foreign := next((name for name in (prevailing, *shown) if name not in (None, "java")), None):
+        raise ValueError(
+            f"some keys of {topic} are placed by {HASHES[foreign][0]} and others are not, so "
+            f"new records might not replace the earlier ones of their keys: choose "
+            f'partitioner="{foreign}" or partitioner="java"'
+        )
     return None
-
-
-def _newest(clients: Clients, topic: str) -> list[Record]:
-    """Return the last records of each partition."""
-    starts, ends = (clients.admin.list_offsets(topic, at) for at in ("earliest", "latest"))
-    logs = {at: log for at in ends if (log := range(starts[at] or 0, ends[at] or 0))}
-    if not logs:
-        return []
-    count = max(_SAMPLE_COUNT // len(logs), 4)  # Some offsets are the markers of transactions.
-    # An open transaction would hold the read up.
-    with clients.consumer(isolation_level="read_uncommitted", **_SMALL_FETCHES) as consumer:
-        ranges = {at: log[-count:] for at, log in logs.items()}
-        return list(consumer.read(ranges, timeout=clients.timeout))
-
-
-def stored_spelling(spelling: Spelling) -> dict[str, Any]:
-    """Return a spelling as it is stored in JSON."""
-    names = {kind: name for name, kind in _KINDS.items()}
-    return asdict(spelling) | {
-        "names": list(spelling.names),
-        "kinds": [kind and names.get(kind) for kind in spelling.kinds],
-        "around": list(spelling.around),
-    }
-
-
-def restored_spelling(stored: Mapping[str, Any]) -> Spelling:
-    """Reverse `stored_spelling`."""
-    before, after = stored["around"]
-    names, kinds = tuple(stored["names"]), tuple(map(_KINDS.get, stored["kinds"]))
-    return Spelling(
-        stored["form"], names, kinds, stored["is_spaced"], (before, after), stored["size_bytes"]
-    )

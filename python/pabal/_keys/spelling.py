@@ -1,35 +1,36 @@
-"""Spells new keys as the stored keys of a topic are spelled.
+"""Names the spelling of a key, and gives other keys that spelling.
 
 Writers spell one key in different ways, such as ``1``, ``{"id":1}`` and ``{"id": 1}``. The bytes of
-a key choose its partition, and compaction compares them, so a later writer has to follow.
+a key choose its partition, and compaction compares them, so all writers of a topic have to agree.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Any, Literal
 
+from pabal._base.arguments import items, text
 from pabal._client.serializing.json_writing import to_json
 from pabal._client.serializing.key_bytes import key_bytes, key_data, whole_number
-from pabal._protocol.records import Record
 from pabal._rows.json_values import from_json
-from pabal._rows.layout import layout_of
 
+_KINDS: dict[str, type] = {"integer": int, "text": str}
+_BINARY_FORMATS = {4: "integer", 8: "long"}  # By their sizes in bytes.
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _STRINGS = re.compile(r'"(?:[^"\\]|\\.)*"')
 _TOKENS = re.compile(rf"{_STRINGS.pattern}|[,:]")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, repr=False)
 class Spelling:
-    """How all keys of a topic are written.
+    """How some keys are written. It is a serializer for such keys.
 
     Examples
     --------
-    >>> Spelling("object", ("id", "shop"), (int, str), is_spaced=True).bytes_of(("7", "a"))
+    >>> Spelling("object", ("id", "shop"), (int, str), is_spaced=True)(("7", "a"))
     b'{"id": 7, "shop": "a"}'
     """
 
@@ -42,9 +43,11 @@ class Spelling:
 
     def fits(self, names: Sequence[str]) -> bool:
         """Return whether a key of these fields is one of the topic's keys."""
-        return {*names} == {*self.names} if self.names else len(names) == len(self.kinds)
+        if not self.names:
+            return len(names) == len(self.kinds)
+        return {*self.names} in ({*names}, {*map(_innermost, names)})
 
-    def bytes_of(self, key: object) -> bytes | None:
+    def __call__(self, key: object) -> bytes | None:
         """Return a key in this spelling, or its `key_bytes` if it has other fields."""
         values = self._values_of(key_data(key))
         if values is None:
@@ -55,18 +58,53 @@ class Spelling:
                 return number.to_bytes(self.size_bytes, "big", signed=True)
         if self.form in ("bare", "binary"):
             return key_bytes(values[0])
+        return self._json_of(values).encode()
+
+    def _json_of(self, values: list[Any]) -> str:
         if self.form == "object":
-            text = to_json(dict(zip(self.names, values, strict=True)))
+            json = to_json(dict(zip(self.names, values, strict=True)))
         else:
-            text = to_json(values if self.form == "array" else values[0])
+            json = to_json(values if self.form == "array" else values[0])
         if self.is_spaced:
-            text = _TOKENS.sub(lambda found: found[0] + " " * (found[0] in ",:"), text)
-        return text.join(self.around).encode()
+            json = _TOKENS.sub(lambda found: found[0] + " " * (found[0] in ",:"), json)
+        return json.join(self.around)
+
+    def __repr__(self) -> str:
+        """Return the Python for this serializer."""
+        fields = "" if self.form == "object" or not self.names else f", fields={[*self.names]}"
+        return f"pabal.serializers.key_like({self.example!r}{fields})"
+
+    @property
+    def example(self) -> str:
+        """The text of which `key_like` makes this spelling."""
+        if self.form in ("bare", "binary"):
+            return _BINARY_FORMATS.get(self.size_bytes, "1")
+        return self._json_of([{int: 1, str: "a"}.get(kind or object) for kind in self.kinds])
+
+    def stored(self) -> dict[str, Any]:
+        """Return the JSON in which a source or a program records it."""
+        names = {kind: name for name, kind in _KINDS.items()}
+        return asdict(self) | {
+            "names": list(self.names),
+            "kinds": [kind and names.get(kind) for kind in self.kinds],
+            "around": list(self.around),
+        }
+
+    @classmethod
+    def restored(cls, stored: Mapping[str, Any]) -> Spelling:
+        """Reverse `stored`."""
+        before, after = stored["around"]
+        names, kinds = tuple(stored["names"]), tuple(map(_KINDS.get, stored["kinds"]))
+        return cls(
+            stored["form"], names, kinds, stored["is_spaced"], (before, after), stored["size_bytes"]
+        )
 
     def _values_of(self, key: Any) -> list[Any] | None:
         if isinstance(key, dict):
             # Without its name, {"user":1} would become the same key as {"order":1}.
             is_known = bool(self.names or len(key) > 1) and self.fits(list(key))
+            if is_known and not key.keys() >= {*self.names}:
+                key = {_innermost(name): value for name, value in key.items()}
             return [key[name] for name in self.names or key] if is_known else None
         if isinstance(key, list):
             is_spread = len(key) == len(self.kinds) and (len(key) > 1 or self.form == "array")
@@ -79,6 +117,9 @@ class Spelling:
         return None if key is None or is_spelled or is_other or len(self.kinds) > 1 else [key]
 
 
+BARE = Spelling("bare")  # It gives every key its `key_bytes`.
+
+
 def _as_kind(value: object, kind: type | None) -> object:
     value = whole_number(value)
     if kind is int and isinstance(value, str) and _INTEGER.fullmatch(value):
@@ -86,65 +127,93 @@ def _as_kind(value: object, kind: type | None) -> object:
     return str(value) if kind is str and type(value) is int else value
 
 
-def spelling_in(records: Sequence[Record]) -> Spelling | None:
-    """Return the spelling that the keys of these records have, unless they have several."""
-    keys = {record.key for record in records if record.key}
-    if not keys:
-        return None
-    found = _of_binary_numbers(keys) or _of_texts(keys)
-    declared = {_declared_names(record) for record in records if record.key} - {()}
-    if found and not found.names and [*map(len, declared)] == [len(found.kinds)]:
-        return replace(found, names=declared.pop())
-    return found
+def _innermost(name: str) -> str:
+    """Return ``id`` for the nested field ``data.id``."""
+    return name.rpartition(".")[2]
 
 
-def _declared_names(record: Record) -> tuple[str, ...]:
-    with suppress(ValueError):
-        return tuple(layout_of(record.headers).key)
-    return ()
+def is_integer(value: object) -> bool:
+    """Return whether a field of a key is an integer, or the text of one."""
+    return type(_as_kind(value, int)) is int
 
 
-def _of_binary_numbers(keys: set[bytes]) -> Spelling | None:
-    """Recognize Java's integers and longs, nearly all of which have a byte that no text has."""
-    size, *other_sizes = set(map(len, keys))
-    if other_sizes or size not in (4, 8) or not all(key[0] in (0, 255) for key in keys):
-        return None
-    first, *others = {key[:5] for key in keys}
-    has_schema_id = size == 8 and not others and first[:3] == bytes(3) and any(first)
-    return None if has_schema_id else Spelling("binary", kinds=(int,), size_bytes=size)
+def spelling_of(key: bytes) -> tuple[Spelling, list[Any]] | None:
+    r"""Return the spelling of a key without the kinds, and its values; None for other bytes.
 
-
-def _of_texts(keys: set[bytes]) -> Spelling | None:
+    Examples
+    --------
+    >>> spelling, values = spelling_of(b'{"id": 7}')
+    >>> spelling.form, spelling.is_spaced, values
+    ('object', True, [7])
+    >>> spelling_of(b"\0\0\0\7")
+    (pabal.serializers.key_like('integer'), [7])
+    """
+    # Nearly all of Java's integers and longs begin with a byte that no text has.
+    if len(key) in _BINARY_FORMATS and key[0] in (0, 255):
+        number = int.from_bytes(key, "big", signed=True)
+        return Spelling("binary", size_bytes=len(key)), [number]
     try:
-        examples = [_example(key.decode()) for key in keys]
+        whole = key.decode()
     except UnicodeDecodeError:
         return None
-    spellings = {spelling for spelling, _ in examples}
-    if len(spellings) > 1 or (spelling := spellings.pop()).form == "bare":
-        return None if spellings else spelling
-    columns = zip(*(values for _, values in examples), strict=True)
-    seen = [{type(value) for value in column if value is not None} for column in columns]
-    return replace(spelling, kinds=tuple(one.pop() if len(one) == 1 else None for one in seen))
+    parsed = None
+    if whole.startswith(("{", "[", '"')):
+        with suppress(ValueError):
+            parsed = from_json(whole)
+    if not parsed:
+        return None if whole.startswith("\0") else (BARE, [whole])
+    is_spaced, around = " " in _STRINGS.sub("", whole), ("", "")
+    if isinstance(parsed, dict) and list(parsed) == ["schema", "payload"]:
+        start = whole.rfind(payload := '"payload":' + " " * is_spaced) + len(payload)
+        parsed, around = parsed["payload"], (whole[:start], "}")
+    form: Literal["object", "array", "quoted"] = "quoted"
+    names, values = tuple[str, ...](), [parsed]
+    if isinstance(parsed, dict):
+        form, names, values = "object", tuple(parsed), list(parsed.values())
+    elif isinstance(parsed, list):
+        form, values = "array", parsed
+    return Spelling(form, names, (None,) * len(values), is_spaced, around), values
 
 
-def _example(text: str) -> tuple[Spelling, list[Any]]:
-    """Return the spelling of one key, without the kinds, and its values."""
-    try:
-        key = from_json(text) if text.startswith(("{", "[", '"')) else None
-    except ValueError:
-        key = None
-    if not key:
-        return Spelling("bare"), [text]
-    is_spaced, around = " " in _STRINGS.sub("", text), ("", "")
-    if isinstance(key, dict) and list(key) == ["schema", "payload"]:
-        start = text.rfind(payload := '"payload":' + " " * is_spaced) + len(payload)
-        key, around = key["payload"], (text[:start], "}")
-    if isinstance(key, dict):
-        spelling, values = Spelling("object", tuple(key)), list(key.values())
-    elif isinstance(key, list):
-        spelling, values = Spelling("array"), key
-    else:
-        spelling, values = Spelling("quoted"), [key]
-    return replace(
-        spelling, kinds=(None,) * len(values), is_spaced=is_spaced, around=around
-    ), values
+def with_kinds(spelling: Spelling, keys: Iterable[Sequence[object]]) -> Spelling:
+    """Add the kinds on which the values of some keys agree. Bare text shows none."""
+    if spelling.form == "bare":
+        return spelling
+    seen = [{*map(type, column)} - {type(None)} for column in zip(*keys, strict=True)]
+    kinds = (types.pop() if types in ({int}, {str}) else None for types in seen)
+    return replace(spelling, kinds=tuple(kinds))
+
+
+def key_like(example: str, *, fields: Iterable[str] = ()) -> Spelling:
+    """Return a serializer that spells keys like this one, as another writer of a topic does.
+
+    A key is a single value, or a dict or tuple of the key's fields. If it has other fields than the
+    example, or is already bytes or JSON text, it is written as without a serializer.
+
+    Parameters
+    ----------
+    example : str
+        A key as it is stored: a JSON object, array or string, with or without spaces and
+        JsonConverter's schema, or else plain text. Where it has an integer or a text, the keys get
+        that type; where it has null, they keep theirs. ``"integer"`` and ``"long"`` stand for
+        Java's binary numbers.
+    fields : list of str, optional
+        The names of the key's fields in their order, if the example is no object.
+
+    Examples
+    --------
+    >>> key_like('{"id": 1}')(7), key_like('"a"')(7)
+    (b'{"id": 7}', b'"7"')
+    >>> key_like('["a",1]', fields=["shop", "id"])({"id": 7, "shop": "tea"})
+    b'["tea",7]'
+    """
+    sizes = {name: size for size, name in _BINARY_FORMATS.items()}
+    example = text(example, "example")
+    found = spelling_of(bytes(sizes[example]) if example in sizes else example.encode())
+    if found is None or (found[0] == BARE and example.startswith(("{", "[", '"'))):
+        raise ValueError(f"the example of a key must be JSON or plain text, not {example!r}")
+    spelling = with_kinds(found[0], [found[1]])
+    names = tuple(text(name, "a field's name") for name in items(fields, "fields"))
+    if names and not spelling.fits(names):
+        raise ValueError(f"the example {example} does not have the fields {', '.join(names)}")
+    return replace(spelling, names=spelling.names or names)

@@ -15,6 +15,7 @@ from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal._client.settings import PartitionerName
+from pabal._keys.fields import column_in, column_of, selected
 from pabal._rows.arrow_types import column_type, pa, pc
 from pabal._rows.frames import library_of
 from pabal.tables._core_columns import write_json
@@ -73,26 +74,29 @@ class Dataset:
             warn(caution)
         if name in self.unusable:
             raise ValueError(f"cannot use {name!r} for {use}: {self.unusable[name]}")
-        if name not in (names := self.sample.column_names):
+        if column_of(name, names := self.sample.column_names) not in names:
             if self.unread:
                 raise ValueError(f"cannot use {name!r} for {use}: {self.unread}")
             way = did_you_mean(name, names) or f"; the columns are {', '.join(names)}"
             raise ValueError(f"there is no column {name!r} for {use}{way}")
+        self.sampled(name)  # Raises if a nested field is missing.
+
+    def sampled(self, name: str) -> Any:
+        """Return a column or a nested field of the `sample`."""
+        return column_in(self.sample, name)
 
     def batches(self, columns: Iterable[str]) -> Iterator[tuple[slice, Any]]:
         """Yield record batches of some columns, each with the rows that it has."""
-        frame, names, start = self.frame, list(columns), 0
-        for batch in batches_of(
-            frame.select(names) if isinstance(frame, pa.Table) else frame[names], _BATCH_ROWS
-        ):
-            yield slice(start, start + len(batch)), batch
+        names, start = list(columns), 0
+        for batch in batches_of(self._holding(names), _BATCH_ROWS):
+            yield slice(start, start + len(batch)), selected(batch, names)
             start += len(batch)
 
     def take(self, rows: Any, columns: Sequence[str] | None = None) -> Any:
         """Return a table of these rows."""
         if not isinstance(self.frame, pa.Table):
-            frame = self.frame if columns is None else self.frame[list(columns)]
-            return pa.Table.from_batches(batches_of(frame[rows]))
+            names = list(columns or self.frame.columns)
+            return selected(pa.Table.from_batches(batches_of(self._holding(names)[rows])), names)
         order = np.argsort(rows)
         rising = np.asarray(rows, np.int64)[order]
         parts = [
@@ -100,6 +104,13 @@ class Dataset:
             for at, batch in self.batches(columns or self.frame.column_names)
         ]
         return pa.Table.from_batches(parts).take(np.argsort(order))
+
+    def _holding(self, names: Sequence[str]) -> Any:
+        """Return the columns that are these fields, or contain them."""
+        frame, is_arrow = self.frame, isinstance(self.frame, pa.Table)
+        own = set(frame.column_names if is_arrow else frame.columns)
+        columns = list(dict.fromkeys(column_of(name, own) for name in names))
+        return frame.select(columns) if is_arrow else frame[columns]
 
     def values(self) -> Iterator[bytes | None]:
         """Yield the value that `pabal.Topic.write` would make of each row."""

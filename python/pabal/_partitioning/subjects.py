@@ -43,8 +43,8 @@ def fitting_hash(placed: Placed) -> tuple[str, bool]:
     """Return the hash that explains where a topic has its keys, and whether the topic grew."""
     step = len(placed.serialized) // _PROBED_KEYS + 1
     rows = zip(placed.serialized[::step], placed.partitions[::step], strict=True)
-    rules, is_certain = explain([(key, at or 0) for key, at in rows if key], placed.partition_count)
-    if not is_certain:
+    placement = explain([(key, at or 0) for key, at in rows if key], placed.partition_count)
+    if not (rules := placement.rules) or not placement.is_certain:
         return "", False
     names = dict.fromkeys(HASHES[one.partitioner][0] for one in rules if one.partition_count > 1)
     return " and ".join(names), rules[-1].partition_count < placed.partition_count

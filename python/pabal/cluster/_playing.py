@@ -15,6 +15,7 @@ from pabal.tables._playing.outlets import Outlet, PabalOutlet, outlet_of
 from pabal.tables._playing.player import Player, checked_pace
 from pabal.tables._playing.records import encoded, repeated
 from pabal.tables._writing.chunks import Recipe
+from pabal.tables._writing.key_check import KeyCheck
 
 __all__ = ["Pace", "play"]
 
@@ -42,6 +43,7 @@ class Pace(NamedTuple):
 def play(
     site: Backend,
     recipe: Recipe,
+    check: KeyCheck,
     data: object,
     pace: Pace,
     producer: object,
@@ -50,7 +52,7 @@ def play(
     """Return a running player. A first row that cannot be sent is an error of this call."""
     of_file = {name: options[name] for name in options if name in FileOptions.__annotations__}
     settings = {name: options[name] for name in options if name not in of_file}
-    read = partial(encoded, data, recipe, of_file)
+    read = partial(encoded, data, recipe, of_file, check)
     repeats = pace.repeat and not isinstance(data, Iterator)
     records = repeated(read) if repeats else read()
     if (first := next(records, None)) is None:

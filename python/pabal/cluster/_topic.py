@@ -6,7 +6,7 @@ import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from datetime import date, timedelta
-from functools import cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 
 from pabal._base.arguments import (
@@ -61,8 +61,7 @@ if TYPE_CHECKING:
     from pabal._rows import changes
     from pabal.tables._search.report import Found
     from pabal.tables._writing.chunks import Key
-    from pabal.tables._writing.key_format import KeyFormat, KeySampler
-    from pabal.tables._writing.topic_schemas import TopicSchemas
+    from pabal.tables._writing.topic_writer import TopicWriter
 
 __all__ = ["PartitionState", "Topic"]
 
@@ -90,7 +89,6 @@ class Topic(TopicHandle):
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
     _owner: object = None
     _streams: TopicStreams | None = None
-    _keys: KeySampler | None = None
 
     def __init__(self, *_: object, **__: object) -> None:
         raise TypeError("get a topic from a cluster: pabal.Cluster.connect(address).topic(name)")
@@ -241,8 +239,8 @@ class Topic(TopicHandle):
     ) -> int | None:
         """The partition to which `write` sends a key; None if the partitioner ignores this key.
 
-        Like `write`, it follows the spelling and the hash that the topic's keys show. A key of
-        several columns is a dict, or a tuple in the order that the topic's keys have.
+        It depends on the arguments and the number of partitions, and not on the topic's records.
+        A key of several fields is a dict.
 
         Examples
         --------
@@ -251,33 +249,21 @@ class Topic(TopicHandle):
         (0, 5)
         """
         from pabal._client.producing.partitioners import partition_for
-        from pabal.tables._writing.chunks import Recipe
 
-        described = requests.topics.describe(self._admin().within(30.0), self._name)
-        schemas = self._schemas(key=key_serializer)
-        recipe = Recipe(self._name, key_serializer=key_serializer, schemas=schemas)
-        recipe.follow(shown := self._key_format(described))
-        if type(key) is tuple and key_serializer is None and shown.spelling is None:
+        if type(key) is tuple and key_serializer is None:
             raise ValueError(
-                f"the keys of {self._name} do not show the names of the columns in {key!r}: pass "
-                "a dict for a key of write(key=[...]), or a list for a JSON array"
+                f"the key {key!r} does not name its fields: pass a dict for a key of "
+                "write(key=[...]), or a list for a JSON array"
             )
-        data, count = recipe.encode_key(key), len(described.partitions)
+        data = self._writer().key_bytes(key, key_serializer)
         return partition_for(
-            data, count, partitioner=partitioner or shown.partitioner, topic=self._name
+            data, self.partitions, partitioner=partitioner or "java", topic=self._name
         )
 
-    def _schemas(self, **serializers: object) -> TopicSchemas:
-        from pabal.tables._writing.topic_schemas import TopicSchemas
+    def _writer(self) -> TopicWriter:
+        from pabal.tables._writing.topic_writer import TopicWriter
 
-        chosen = [part for part in serializers if serializers[part] is not None]
-        return TopicSchemas(self._name, self._site.registry, chosen, self._login({}))
-
-    def _key_format(self, described: TopicDescription) -> KeyFormat:
-        from pabal.tables._writing.key_format import KeySampler
-
-        self._keys = self._keys or KeySampler()
-        return self._keys.format_of(described, self._admin(), self._login({}))
+        return TopicWriter(self._name, self._admin, self._login, self._site.registry)
 
     def write(
         self,
@@ -301,11 +287,12 @@ class Topic(TopicHandle):
             A frame of Polars, pandas, Arrow or DuckDB; dicts, dataclasses, plain values or records;
             one dict; or the path of a CSV, JSON lines or Parquet file. Rows become JSON objects,
             text and bytes stay as they are, and None is a tombstone. Records that you have read
-            from a topic keep their format, and the rows of a topic's frame keep their keys and
-            timestamps. The rows of an iterator are sent as they come.
+            from a topic keep their format, and their partitions if this topic has equally many. A
+            `Topic` is copied like that. The rows of a topic's frame keep their keys and timestamps.
+            The rows of an iterator are sent as they come.
         key : str, list of str or callable, optional
             The field or fields with the key, or a function of a row. The value keeps these fields.
-            Keys get the spelling and the hash that the topic's keys show, if there are any.
+            A nested field has a dotted name, such as ``"data.id"``.
         keys : iterable, optional
             Instead of ``key``, one key for each row. For a pandas series, the keys are its labels.
         time : str or datetime, optional
@@ -321,13 +308,15 @@ class Topic(TopicHandle):
         key_serializer, value_serializer : str or callable, optional
             Serializers such as a `pabal.schemas.AvroSerializer`. By default, the topic's schema in
             the registry is used if it has one, and otherwise text and JSON.
+            `pabal.serializers.key_like` spells keys as another writer does.
         **options
             `pabal.tables.FileOptions`, and the settings of `pabal.Producer`, e.g. ``partitioner``.
 
         Raises
         ------
         TypeError, ValueError
-            If a row cannot be written. The message has its index or its line.
+            If a row cannot be written. The message has its index or its line. Also if the topic's
+            keys clearly have another spelling or hash; the message has the arguments that fit them.
         pabal.errors.KafkaError
             If the brokers refuse a record. Like any other error, it says which rows have arrived;
             its attribute ``arrived`` lists the ranges of their indexes.
@@ -342,58 +331,18 @@ class Topic(TopicHandle):
         >>> orders.read(latest=True).keys
         ['bob']
         """
-        from pabal.tables import FileOptions
-        from pabal.tables._writing import write_checks, writing
-        from pabal.tables._writing.chunks import Recipe
-        from pabal.tables._writing.record_times import TimeCheck
-        from pabal.tables._writing.sending import Sender
-
-        check_may_change(self._login(options), f"writing to {self._name}")
-        flag(check_times, "check_times")
-        # A producer would create a deleted topic again.
-        described = requests.topics.describe(self._admin().within(30.0), self._name)
-        if options.get("partitioner") == "round_robin":
-            options["partitioner"] = writing.round_robin(described)
-        if key is None and keys is None:
-            keys = writing.labels_of(data)
-        time_field = None if isinstance(time, date) else time
-        schemas = self._schemas(key=key_serializer, value=value_serializer)
-        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, schemas)
-        key_format = recipe.key_format = cache(partial(self._key_format, described))
-        if (key is not None or keys is not None) and recipe.key_serializer is None:
-            recipe.follow(key_format())
-        of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
-        settings = writing.lingering(self._login(options), data)
-        if is_copy := isinstance(data, Topic):
-            scan, recipe.source_registry = data._scan(None, {}), data._site.registry
-            if key is None and keys is None and not any(end for _, end in self.offsets()):
-                # The source's producers may go on in the copy.
-                source = requests.topics.describe(data._admin().within(30.0), data._name)
-                key_format = cache(partial(data._key_format, source))
-            needs_rows = key or time_field or key_serializer or value_serializer
-            data = scan.rows() if needs_rows else scan.records()
-        chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
-        is_listed = isinstance(chunks, list)
-        if value_serializer is None and not schemas.has_registry:
-            chunks = write_checks.checking_format(chunks, described, self._login({}))
-        if keys is not None:
-            chunks = writing.with_keys(chunks, keys, recipe)
-        if key is not None or keys is not None:
-            chunks = writing.naming_key(chunks, recipe)
-        if isinstance(time, date):
-            chunks = writing.with_time(chunks, time)
-        has_keys = key is not None or keys is not None or is_copy
-        if partition is None and "partitioner" not in options:
-            settings, chunks = writing.following_hash(
-                settings, chunks, key_format, has_keys=has_keys
-            )
-        sender = Sender(settings, self._name, partition, headers)
-        if check_times:
-            check = TimeCheck(self._name, self.config, sender.now(), "check_times=False")
-            chunks = write_checks.checking_times(chunks, recipe, check)
-        sender.send_all(chunks, reads_all=is_listed)
-        if self._keys and recipe.spelling and partition is None and "partitioner" not in options:
-            self._keys.note_written(sender.count)
+        sender = self._writer().write(
+            data._scan(None, {}) if isinstance(data, Topic) else data,
+            key=key,
+            keys=keys,
+            time=time,
+            check_times=check_times,
+            partition=partition,
+            headers=headers,
+            key_serializer=key_serializer,
+            value_serializer=value_serializer,
+            options=options,
+        )
         self._written = sender.headers
         return sender.count
 
@@ -444,20 +393,17 @@ class Topic(TopicHandle):
         ['ann', 'bob', 'ann']
         """
         from pabal.cluster._playing import Pace, play
-        from pabal.tables._writing.chunks import Recipe
+        from pabal.tables._writing.writing import chooses_partitioner
 
         check_may_change(self._login({}), f"writing to {self._name}")
         pace = Pace.checked(rate, time, speed, repeat)
         described = requests.topics.describe(self._admin().within(30.0), self._name)
-        schemas = self._schemas(key=key_serializer, value=value_serializer)
-        recipe = Recipe(self._name, key, time, key_serializer, value_serializer, schemas)
-        key_format = recipe.key_format = cache(partial(self._key_format, described))
-        if key is not None and recipe.key_serializer is None:
-            recipe.follow(key_format())
-        if key is not None and producer is None and "partitioner" not in options:
-            options["partitioner"] = key_format().partitioner
+        writer = self._writer()
+        recipe = writer.recipe(key, time, key_serializer, value_serializer)
+        is_placed = producer is not None or chooses_partitioner(options)
+        check = writer.key_check(recipe, described, has_keys=key is not None, is_placed=is_placed)
         rows = data.read() if isinstance(data, Topic) else data
-        return play(self._site, recipe, rows, pace, producer, options)
+        return play(self._site, recipe, check, rows, pace, producer, options)
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """Read and decode all records that the topic has now. The result displays as a table.

@@ -8,6 +8,7 @@ from pabal._base.arguments import LOG_END
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
 from pabal._client.requests import Client
+from pabal._keys.agreement import forget
 from pabal._protocol.descriptions import TopicPartition
 from pabal.errors import PolicyViolationError
 from pabal.tables._topic_config import TopicConfig
@@ -19,8 +20,9 @@ def clear(client: Client, topic: str, timeout: float, *, force: bool = False) ->
     """Move each log start offset to the end of its log, also in a compacted topic."""
     deadline, limited = monotonic() + timeout, client.within(timeout)
     requests.own_topics.guard(limited, "clear", [topic], force)
-    partitions = requests.topics.describe(limited, topic).partitions
-    ends = {TopicPartition(topic, one.index): LOG_END for one in partitions}
+    described = requests.topics.describe(limited, topic)
+    forget(described.id)
+    ends = {TopicPartition(topic, one.index): LOG_END for one in described.partitions}
 
     def try_to_delete() -> bool:
         with suppress(PolicyViolationError):

@@ -32,6 +32,7 @@ __all__ = [
 
 type Condition = str | Expr | Callable[[Row], object] | None
 type Filter = Condition | polars.Expr
+type Latest = bool | Literal["time", "growth"]
 
 
 class HeadOptions(TypedDict, total=False):
@@ -44,7 +45,7 @@ class HeadOptions(TypedDict, total=False):
     positions: MutableMapping[int, int] | None
     group: GroupName | None
     key: object
-    latest: bool
+    latest: Latest
     unwrap: bool
     isolation_level: Literal["read_committed", "read_uncommitted"]
     registry: str | RegistryClient | None
@@ -73,9 +74,11 @@ class ReadOptions(HeadOptions, total=False):
         end of the block ``with cluster.group(name):`` commits them.
     key : object
         Only the records with this key, given as it was written or as a row shows it.
-    latest : bool
+    latest : bool, "time" or "growth"
         Only the newest record of each key within the range, unless it is a delete. It gets the
         large values that it leaves out from earlier ones. A filter applies to these records.
+        If a key is in several partitions, ``True`` raises where their order is in doubt. ``"time"``
+        then takes the later timestamp, and ``"growth"`` the partition that the key got last.
     unwrap : bool
         Reads the records of Debezium and JsonConverter as the rows of their table, with its types.
         A delete becomes a tombstone. With ``unwrap=False``, ``latest`` takes records as they are.

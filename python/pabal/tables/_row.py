@@ -14,16 +14,20 @@ METADATA = ("partition", "offset", "timestamp", "key")
 
 
 class _Decoded:
-    """Holds a row's `pabal.tables._reading.decoding.Original`, with which a copy keeps its format.
+    """Holds what a copy needs to keep a row's format and its partition.
 
-    It is no field of `Row`, or it would become a column in a frame made of rows.
+    That is its `pabal.tables._reading.decoding.Original`, its `Source`, and the key that it had
+    then. They are no fields of `Row`, or they would become columns in a frame made of rows.
     """
 
-    __slots__ = ("_original",)
+    __slots__ = ("_original", "_read_key", "_source")
     headers: RowHeaders
 
     def _keep(self, original: object) -> None:
         self._original = self.headers._original = original
+
+    def _note_source(self, source: object, key: object) -> None:
+        self._source, self._read_key = source, key
 
 
 @dataclass(slots=True)

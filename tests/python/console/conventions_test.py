@@ -137,15 +137,41 @@ def test_binary_keys_are_shown_found_and_sent(viewer, topic, send):
 
 
 @pytest.mark.parametrize("partitioner", ["java", "librdkafka"])
-def test_a_record_goes_where_the_producers_put_its_key(cluster, viewer, topic, partitioner):
+def test_a_record_is_refused_unless_it_goes_where_the_producers_put_its_key(
+    cluster, viewer, topic, partitioner
+):
     with cluster.producer(partitioner=partitioner) as producer:
         producer.send_many(topic.name, ["x"] * 50, keys=[f"k{one}" for one in range(50)])
     page = listed(viewer, topic)
     for key in (f"k{one}" for one in range(47, 53)):
         wanted = explore.partition_for(key, 6, partitioner=partitioner)
-        assert f"partition {wanted} at" in viewer.press(page, "Send", key=key)["text"]
+        given = {}
+        if partitioner != "java":
+            with pytest.raises(RefusedError, match=f"enter {wanted} as Partition"):
+                viewer.press(page, "Send", key=key)
+            given = {"partition": str(wanted)}
+        assert f"partition {wanted} at" in viewer.press(page, "Send", key=key, **given)["text"]
     answer = viewer.press(page, "Send", key=key, partition=str((wanted + 1) % 6))
     assert f"would have gone to partition {wanted}" in answer["text"]
+
+
+def test_a_record_goes_to_the_new_partition_of_its_key(viewer, topic):
+    topic.write(["x"] * 50, keys=range(50))
+    topic.add_partitions(11)
+    page = listed(viewer, topic)
+    for key in range(5):
+        answer = viewer.press(page, "Send", key=str(key))
+        assert f"partition {topic.partition_for(key)} at" in answer["text"]
+
+
+def test_a_key_in_another_spelling_is_refused(viewer, topic):
+    topic.write(["x"] * 9, keys=[{"id": number} for number in range(9)])
+    page = listed(viewer, topic)
+    with pytest.raises(RefusedError, match=r'enter \{"id":7\} as Key'):
+        viewer.press(page, "Send", key="7")
+    viewer.press(page, "Send", key='{"id":7}')
+    viewer.press(page, "Send", key="7", key_as="escapes")
+    assert (topic.count(key=b'{"id":7}'), topic.count(key=b"7")) == (2, 1)
 
 
 def test_avro_is_sent_and_edited_as_json(viewer, topic, registry):

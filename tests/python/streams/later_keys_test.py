@@ -6,6 +6,7 @@ from uuid import uuid4
 import pytest
 
 import pabal
+from pabal.serializers import key_like
 from pabal.streams import StreamsError, col
 from pabal.streams._building import key_schemas
 from python.streams.live import BROKERS, PATIENCE
@@ -69,6 +70,32 @@ def test_a_first_key_that_cannot_be_checked_stops_a_program(cluster, program, mo
         monkeypatch.setattr(key_schemas, "outer_records", time_out)
         send(cluster, topic, b"1")
         running.wait(PATIENCE)
+
+
+@pytest.mark.parametrize(
+    ("other_writer", "argument"),
+    [
+        ({"partitioner": "java"}, {"partitioner": "librdkafka"}),
+        ({"key_serializer": key_like('{"id": 1}')}, {"key_serializer": key_like("1")}),
+    ],
+)
+def test_an_output_whose_keys_disagree_needs_an_argument(cluster, other_writer, argument):
+    source, out = (cluster.create_topic(uuid4().hex, partitions=3) for _ in range(2))
+    rows, first = [{"id": number} for number in range(60)], {"key_serializer": key_like("1")}
+    source.write(rows)
+    out.write(rows, key="id", **first, partitioner="librdkafka")
+    places = {(row.key, row.partition) for row in out}
+    out.write(rows, key="id", **first | {"partitioner": "librdkafka"} | other_writer)
+
+    def run(**options):
+        program = cluster.streams(source.name, application_server="off")
+        program.stream(source.name).group_by("id").agg(n=col("id").len()).to(out.name, **options)
+        program.run(until="end")
+
+    with pytest.raises(ValueError, match=f"{min(argument)}="):
+        run()
+    run(**argument)
+    assert {(row.key, row.partition) for row in out if "n" in row} == places
 
 
 def test_an_output_follows_the_hash_of_its_topic(cluster, program):

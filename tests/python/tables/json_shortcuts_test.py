@@ -45,7 +45,8 @@ def outcome(call, *arguments):
 
 def records_by_python(rows, options):
     recipe = chunks.Recipe("orders", **options)
-    return [chunks._record(recipe, index, row, None, None) for index, row in enumerate(rows)]
+    records = (chunks._record(recipe, index, row, None, None) for index, row in enumerate(rows))
+    return [(value, key, time, headers) for value, key, time, _, headers in records]
 
 
 def records_by_core(rows, options):

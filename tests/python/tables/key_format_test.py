@@ -1,19 +1,25 @@
-"""New keys are spelled and placed like those that a topic has, and `latest=True` finds them."""
+"""A key's bytes and partition depend on the call alone. A look at the topic can only refuse."""
 
 import json
-import random
+import re
+import shlex
 import subprocess
 import sys
-from itertools import permutations
 
 import pandas as pd
 import polars as pl
 import pytest
 
+import pabal
 from pabal import explore
-from pabal.errors import PabalError
-from pabal.serializers import integer_serializer, json_serializer, long_serializer
-from support.seed import SEED, seeds
+from pabal.serializers import (
+    integer_serializer,
+    json_serializer,
+    key_bytes,
+    key_like,
+    long_serializer,
+)
+from pabal.tables._writing import topic_writer
 
 SCHEMA = {"type": "struct", "fields": [{"type": "int32", "field": "id"}], "name": "shop.Key"}
 SPELLINGS = {
@@ -41,97 +47,193 @@ def places(topic):
     return {(row.key, row.partition) for row in topic.read(key_deserializer="bytes")}
 
 
+def offered(topic, *arguments, **options):
+    """The arguments that a refused write offers, as a user would paste them."""
+    before = topic.offsets()
+    with pytest.raises(ValueError, match="To write them alike") as refusal:
+        topic.write(*arguments, **options)
+    assert topic.offsets() == before
+    return eval(f"dict({re.search('alike, pass ([^;]*)', str(refusal.value))[1]})")
+
+
+def produce(cluster, topic, lines, *options):
+    command = [sys.executable, "-m", "pabal", "produce", topic.name, *options]
+    command += ["-b", cluster.bootstrap_servers]
+    return subprocess.run(command, input=lines, text=True, capture_output=True, check=False)
+
+
 @pytest.mark.parametrize("partitioner", ["java", "librdkafka", "fnv1a"])
 @pytest.mark.parametrize("spelling", SPELLINGS)
-def test_every_form_of_data_follows_another_writer(cluster, wide, tmp_path, spelling, partitioner):
+def test_every_form_of_data_is_refused_with_the_arguments_that_fit(
+    cluster, wide, tmp_path, spelling, partitioner
+):
     key, key_of = SPELLINGS[spelling]
     fill(cluster, wide, key_of, partitioner=partitioner)
+    with cluster.producer() as producer:
+        producer.send_many(wide, ["{}"] * 3, keys=["check-a", "check-b", "check-c"])
     stored, frame = places(wide), pl.DataFrame(ROWS)
     frame.write_csv(path := tmp_path / "rows.csv")
-    for data in (ROWS, iter(ROWS), frame, pd.DataFrame(ROWS), path):
-        wide.write(data, key=key)
+    needed = {"key_serializer": spelling != "bare", "partitioner": partitioner != "java"}
+    for data in (lambda: ROWS, lambda: iter(ROWS), lambda: frame, frame.to_pandas, lambda: path):
+        options = offered(wide, data(), key=key) if any(needed.values()) else {}
+        assert {name: name in options for name in needed} == needed
+        wide.write(data(), key=key, **options)
     keys = frame[key].to_list() if isinstance(key, str) else frame.to_dicts()
-    wide.write([None] * len(keys), keys=keys)
+    if options:
+        assert offered(wide, [None] * len(keys), keys=keys) == options
+    wide.write([None] * len(keys), keys=keys, **options)
     assert places(wide) == stored
-    assert wide.partition_for(keys[0]) == wide.read(f"id == {ROWS[0]['id']}")[0].partition
+    assert wide.partition_for(keys[0], **options) == wide.read("id == -3")[0].partition
 
 
-def test_the_command_follows_too(cluster, wide):
-    fill(cluster, wide, SPELLINGS["spaced"][1], partitioner="librdkafka")
-    stored, lines = places(wide), "".join(json.dumps(row) + "\n" for row in ROWS)
-    command = ["produce", wide.name, "--key", "id", "-b", cluster.bootstrap_servers]
-    subprocess.run([sys.executable, "-m", "pabal", *command], input=lines, text=True, check=True)
-    assert (places(wide), len(wide)) == (stored, 2 * len(ROWS))
-
-
-@pytest.mark.parametrize("given", [list, iter])
-def test_records_that_were_read_keep_their_partitions(cluster, wide, given):
+def test_each_argument_settles_only_its_own_question(cluster, wide):
     fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
-    stored, rows = places(wide), wide.read()
-    cluster.topic(wide.name).write(given(rows))
-    wide.write([None] * len(rows), keys=rows.keys)
-    assert places(wide) == stored
-
-
-def test_what_the_caller_chooses_wins(cluster, wide):
-    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
+    assert offered(wide, ROWS, key="id", partitioner="java").keys() == {"key_serializer"}
+    assert offered(wide, ROWS, key="id", partition=0).keys() == {"key_serializer"}
+    assert offered(wide, ROWS, key="id", key_serializer="json").keys() == {"partitioner"}
     stored = places(wide)
-    wide.write(ROWS, key="id", key_serializer="json", partitioner="java")
+    wide.write(ROWS, key="id", key_serializer=key_bytes, partitioner="java")
     keys = [b"%d" % row["id"] for row in ROWS]
     assert places(wide) - stored == set(zip(keys, explore.partitions_for(keys, 4), strict=True))
 
 
-def test_a_key_of_other_fields_or_of_bytes_stays_as_it_is(topic):
+@pytest.mark.parametrize("spelling", ["spaced", "long", "array"])
+def test_the_command_is_refused_alike(cluster, wide, spelling):
+    key, key_of = SPELLINGS[spelling]
+    fill(cluster, wide, key_of, partitioner="librdkafka")
+    stored, lines = places(wide), "".join(json.dumps(row) + "\n" for row in ROWS)
+    named = ["--key", key if isinstance(key, str) else ",".join(key)]
+    refused = produce(cluster, wide, lines, *named)
+    assert (refused.returncode, len(wide)) == (1, len(ROWS))
+    pasted = shlex.split(re.search("alike, pass ([^;]*)", refused.stderr)[1])
+    assert produce(cluster, wide, lines, *named, *pasted).stderr == ""
+    assert (places(wide), len(wide)) == (stored, 2 * len(ROWS))
+
+
+def test_lines_with_a_separator_are_checked_too(cluster, topic):
+    fill(cluster, topic, SPELLINGS["object"][1])
+    assert "--key-like" in produce(cluster, topic, "7:tea\n", "-K", ":").stderr
+    produce(cluster, topic, "7:tea\n", "-K", ":", "--key-like", '{"id":1}')
+    assert (len(topic), topic.tail(1).keys) == (len(ROWS) + 1, ['{"id":7}'])
+
+
+def test_a_dict_is_refused_where_the_keys_are_its_only_field(topic):
+    topic.write(ROWS, key="id")
+    topic.write([None], keys=[{"id": 7}], **offered(topic, [None], keys=[{"id": 7}]))
+    assert topic.tail(1).keys == ["7"]
+
+
+def test_a_stream_is_checked_at_its_first_key(cluster, topic):
+    fill(cluster, topic, SPELLINGS["object"][1])
+    with pytest.raises(ValueError, match="key_like"):
+        topic.write(iter([{"id": None}, {"id": 7}]), key="id")
+
+
+def test_other_keys_are_written_as_they_are(topic):
     topic.write([1], keys=[{"id": 1}])
     topic.write([{"guest": 2}], key="guest")
-    assert topic.tail(1).keys == ["2"]
     topic.clear()
-    topic.write([1], keys=[{"id": 1}])
-    topic.write([2, 3], keys=[b"2", {"guest": 3}])
-    assert topic.tail(2).keys == ["2", '{"guest":3}']
+    topic.write(range(9), keys=[{"id": number} for number in range(9)])
+    topic.write([2, 3, 4, 5], keys=[b"2", {"guest": 3}, "check", '{"id": 5}'])
+    assert topic.tail(4).keys == ["2", '{"guest":3}', "check", '{"id": 5}']
 
 
-def test_keys_of_different_names_are_not_merged(topic):
-    topic.write([0], keys=[1])
-    topic.write([1, 2], keys=[{"user": 1}, {"order": 1}])
-    assert topic.read().keys == ["1", '{"user":1}', '{"order":1}']
+def test_a_stray_key_can_be_deleted(topic):
+    topic.write(range(9), keys=[json.dumps(f"user-{number}") for number in range(9)])
+    topic.write(["ping"], keys=[b"check"])
+    topic.write([None], keys=["check"])
+    assert topic.tail(2).keys == ["check", "check"]
 
 
-def test_a_handle_notices_a_writer_that_came_after_its_first_look(cluster, wide):
-    wide.partition_for(1)
-    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
-    stored = places(wide)
+def test_a_field_keeps_its_type(topic):
+    topic.write([{"kind": "a", "id": f"n{number}"} for number in range(30)], key=["kind", "id"])
+    topic.write({"kind": "a", "id": 7}, key=["kind", "id"])
+    assert topic.tail(1).keys == ['{"kind":"a","id":7}']
+
+
+@pytest.mark.parametrize(
+    "place", [lambda n: n % 4, lambda n: 0, lambda n: int(n < 3), lambda n: n // 50 % 4]
+)
+def test_a_topic_with_a_partitioner_of_its_own_is_written(cluster, wide, place):
+    with cluster.producer() as producer:
+        for number in range(200):
+            producer.send(wide, "tea", key=number, partition=place(number))
     wide.write(ROWS, key="id")
-    assert places(wide) == stored
+    assert all(row.partition == wide.partition_for(row.key) for row in wide if "id" in row)
 
 
-def test_a_handle_notices_its_own_write_with_another_hash(wide):
-    wide.write(["tea"], keys=[1])
-    wide.partition_for(1)
-    wide.write(ROWS * 6, key="id", partitioner="librdkafka")
-    stored = places(wide)
-    wide.write(ROWS, key="id")
-    assert places(wide) == stored
-
-
-@pytest.mark.parametrize("partitioner", ["java", "librdkafka", "fnv1a"])
-def test_a_grown_topic_keeps_its_hash(cluster, wide, partitioner):
+@pytest.mark.parametrize("partitioner", ["java", "librdkafka", "sarama"])
+def test_a_grown_topic_shows_its_hash(cluster, wide, partitioner):
     fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
     wide.add_partitions(7)
-    ids = [row["id"] for row in ROWS]
-    expected = explore.partitions_for(ids, 7, partitioner=partitioner)
-    assert list(map(wide.partition_for, ids)) == expected
-    fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
-    assert list(map(wide.partition_for, ids)) == expected
+    for _ in range(2):
+        options = {} if partitioner == "java" else offered(wide, ROWS, key="id")
+        assert options.get("partitioner", "java") == partitioner
+        wide.write(ROWS, key="id", **options)
 
 
-@pytest.mark.parametrize("partitioner", ["java", "librdkafka"])
-def test_a_copy_into_an_empty_topic_keeps_the_hash(cluster, wide, partitioner):
-    fill(cluster, wide, SPELLINGS["bare"][1], partitioner=partitioner)
-    copy = cluster.create_topic("copy", 7, replace=True)
-    copy.write(wide)
-    fill(cluster, copy, SPELLINGS["bare"][1], partitioner=partitioner)
-    assert len(places(copy)) == len(ROWS)
+def test_only_a_look_that_clearly_agrees_is_remembered(cluster, wide, monkeypatch):
+    looks, look = [], topic_writer.hasty_look
+    monkeypatch.setattr(topic_writer, "hasty_look", lambda *all: looks.append(1) or look(*all))
+    for rows in (ROWS[:1], ROWS, ROWS, ROWS, ROWS):
+        cluster.topic(wide.name).write(rows, key="id")
+    wide.partition_for(1)
+    assert len(looks) == 3
+    wide.clear()
+    fill(cluster, wide, SPELLINGS["bare"][1], partitioner="librdkafka")
+    for _ in range(2):
+        assert offered(wide, ROWS, key="id") == {"partitioner": "librdkafka"}
+        wide.write(ROWS, key="id", partitioner="librdkafka")
+
+
+def test_partition_for_ignores_the_records(cluster, wide):
+    fill(cluster, wide, SPELLINGS["object"][1], partitioner="librdkafka")
+    assert list(map(wide.partition_for, range(20))) == explore.partitions_for(range(20), 4)
+
+
+@pytest.mark.slow
+def test_a_look_does_not_wait_for_a_frozen_broker():
+    with pabal.Cluster(brokers=3) as cluster:
+        orders = cluster.create_topic("orders", partitions=6)
+        orders.write(ROWS, key="id")
+        next(one for one in cluster.brokers if one.id != cluster.controller().id).pause()
+        assert orders.write(ROWS, key="id") == len(ROWS)
+
+
+def test_a_key_can_be_a_nested_field(cluster, topic, tmp_path):
+    rows = [{"data": {"id": number, "shop": {"name": "a"}}} for number in range(3)]
+    (path := tmp_path / "rows.jsonl").write_text(lines := "\n".join(map(json.dumps, rows)))
+    for key, spelled in {
+        "data.id": "%d",
+        "data.id,data.shop.name": '{"data.id":%d,"data.shop.name":"a"}',
+    }.items():
+        topic.clear()
+        for data in (rows, iter(rows), pl.DataFrame(rows), pd.DataFrame(rows), path):
+            topic.write(data, key=key.split(","))
+        topic.write(pd.json_normalize(rows), key=key.split(","))
+        produce(cluster, topic, lines, "--key", key)
+        assert topic.read().keys == [spelled % number for number in range(3)] * 7
+    flat = explore.spread(range(3), 5).counts
+    for data in (rows, pl.DataFrame(rows), pd.DataFrame(rows), path, topic.head(3).values):
+        assert explore.spread(data, 5, key="data.id").counts == flat
+    for data in (rows, pl.DataFrame(rows), path):
+        with pytest.raises(ValueError, match=r"no field 'data\.no' .*id, shop"):
+            topic.write(data, key="data.no")
+
+
+def test_nested_fields_fit_the_keys_of_a_change_stream(topic):
+    topic.write([1], keys=[{"id": 7, "shop": "a"}])
+    change, key = {"after": {"id": 7, "shop": "a"}}, ["after.shop", "after.id"]
+    topic.write(change, key=key, **offered(topic, change, key=key))
+    assert topic.read().keys == ['{"id":7,"shop":"a"}'] * 2
+
+
+@pytest.mark.parametrize(
+    ("example", "fields"), [("{id}", []), ('{"id":1}', ["shop"]), ("[1,2]", ["id"])]
+)
+def test_a_bad_example_is_refused(example, fields):
+    with pytest.raises(ValueError, match="the example"):
+        key_like(example, fields=fields)
 
 
 def test_send_gives_a_key_the_bytes_of_write(cluster, topic):
@@ -154,115 +256,9 @@ def test_csv_keys_are_their_cells(topic, tmp_path):
     assert topic.read(latest=True).keys == [cell for cells in files for cell in cells]
 
 
-def test_csv_keys_that_a_topic_has_as_numbers_keep_their_bytes(topic, tmp_path):
-    topic.write([{"code": 250.0}], key="code")
-    (path := tmp_path / "codes.csv").write_text("code,n\n250.0,1\n")
-    topic.write(path, key="code")
-    assert topic.read().keys == ["250", "250"]
-
-
-@pytest.mark.parametrize("seed", seeds(4, of=40, first=SEED))
-def test_latest_takes_the_last_write_after_growth_whatever_its_time(cluster, seed):
-    dice, model = random.Random(seed), {}
-    topic = cluster.create_topic(
-        "stock", dice.randint(1, 4), config={"retention.ms": -1}, replace=True
-    )
-    partitioner = dice.choice(["java", "librdkafka"])
-    for turn in range(turns := dice.randint(2, 3)):
-        if turn:
-            topic.add_partitions(topic.partitions + dice.randint(1, 3))
-        # After a second growth, only the time tells whether a key has come back to a partition.
-        day = f"2020-01-0{dice.randint(1, 2) if turns == 2 else turn + 1}"
-        rows = [{"id": key, "turn": turn, "day": day} for key in dice.sample(range(150), 120)]
-        topic.write(rows, key="id", time="day", partitioner=partitioner)
-        model |= {row["id"]: turn for row in rows}
-    assert {row["id"]: row["turn"] for row in topic.read(latest=True)} == model
-
-
-def test_latest_refuses_if_growth_and_close_times_disagree(wide):
-    for second, count in enumerate([4, 3]):
-        for key, partition in enumerate(explore.partitions_for(range(30), count)):
-            wide.write({"id": key, "at": second}, key="id", time="at", partition=partition)
-    with pytest.raises(PabalError, match="may not be those of their writing"):
-        wide.read(latest=True)
-    wide.write([{"id": key, "at": 2} for key in range(30)], key="id")
-    assert {row["at"] for row in wide.read(latest=True)} == {2}
-
-
-@pytest.mark.parametrize("seed", seeds(6, of=60, first=SEED))
-def test_latest_after_growth_is_right_or_refuses(cluster, seed):
-    dice, model = random.Random(seed), {}
-    topic = cluster.create_topic("stock", 2, config={"retention.ms": -1}, replace=True)
-    count = dice.choice([2, 5, 60])
-    for turn in range(2):
-        if turn:
-            topic.add_partitions(dice.randint(3, 6))
-        at = 1_600_000_000_000 - turn * dice.choice([1000, 86_400_000])
-        topic.write(
-            [{"id": key, "turn": turn, "at": at} for key in range(count)], key="id", time="at"
-        )
-        model |= dict.fromkeys(range(count), turn)
-    try:
-        assert {row["id"]: row["turn"] for row in topic.read(latest=True)} == model
-    except PabalError as error:
-        assert "cannot tell the current row" in str(error)
-
-
-def test_latest_refuses_a_time_that_is_older_than_the_records_before_it(wide):
-    for partition, key, at in [(0, b'{"id":1}', 5), (1, b"2", 9), (1, b"1", 3)]:
-        wide.write([{"id": 1, "at": at}], keys=[key], time="at", partition=partition)
-    with pytest.raises(PabalError, match="current row of 1 key"):
-        wide.read(latest=True)
-
-
-def test_latest_refuses_versions_that_nothing_orders(wide):
-    for partition in (2, 0):
-        rows = [{"id": number, "at": 1} for number in range(20)]
-        wide.write(rows, key="id", time="at", partition=partition)
-    with pytest.raises(PabalError, match=r"20 keys .* same timestamp.* partition="):
-        wide.read(latest=True)
-    assert wide.count(latest=True, partition=0) == 20
-
-
-@pytest.mark.parametrize("partitions", list(permutations(range(4), 2)))
-def test_latest_takes_no_chance_fit_for_growth(wide, partitions):
-    for partition in partitions:
-        wide.write({"id": 1, "at": 1, "place": partition}, key="id", time="at", partition=partition)
-    with pytest.raises(PabalError, match="current row of 1 key"):
-        wide.read(latest=True)
-
-
-@pytest.mark.parametrize(("before", "after"), [(1, 2), (2, 4), (3, 4), (4, 12)])
-@pytest.mark.parametrize("partitioner", ["java", "librdkafka"])
-def test_latest_takes_a_few_corrections_after_growth(cluster, before, after, partitioner):
-    topic = cluster.create_topic("stock", before, config={"retention.ms": -1}, replace=True)
-    rows = [{"id": key, "day": f"2020-01-0{1 + key % 3}"} for key in range(300)]
-    topic.write(rows, key="id", time="day", partitioner=partitioner)
-    topic.add_partitions(after)
-    for row in rows[:5]:
-        row["is_corrected"] = True
-        topic.write(row, key="id", time="day", partitioner=partitioner)
-        assert sorted(topic.read(latest=True).values, key=lambda one: one["id"]) == rows
-
-
-@pytest.mark.parametrize("step", [1, 2, 3])
-def test_keys_in_their_places_confirm_no_growth(wide, step):
-    wide.write([{"id": key, "at": 1} for key in range(300)], key="id", time="at")
-    stray = (wide.partition_for(7) + step) % wide.partitions
-    wide.write({"id": 7, "at": 1}, key="id", time="at", partition=stray)
-    with pytest.raises(PabalError, match="current row of 1 key"):
-        wide.read(latest=True)
-
-
-def test_latest_follows_the_growth_of_a_topic_with_one_key(topic):
-    for count in (2, 3, 4):
-        topic.write({"id": 1, "count": count}, key="id")
-        topic.add_partitions(count)
-    assert topic.read(latest=True).values == [{"id": 1, "count": 4}]
-
-
-def test_a_file_with_floats_of_pandas_corrects_rows_with_integer_keys(wide, tmp_path):
+def test_a_file_with_floats_of_pandas_asks_for_the_type_of_its_keys(wide, tmp_path):
     wide.write([{"id": number, "n": 1} for number in range(20)], key="id")
-    pd.DataFrame({"id": map(float, range(20)), "n": 2}).to_csv(tmp_path / "a.csv", index=False)
-    wide.write(tmp_path / "a.csv", key="id")
+    path = tmp_path / "rows.csv"
+    pd.DataFrame({"id": map(float, range(20)), "n": 2}).to_csv(path, index=False)
+    wide.write(path, key="id", **offered(wide, path, key="id"))
     assert wide.to_polars(latest=True)["n"].to_list() == [2] * 20

@@ -9,6 +9,7 @@ import pytest
 from pabal import Cluster, Topic
 from pabal.errors import PabalError
 from pabal.schemas import AvroSerializer
+from pabal.serializers import key_bytes
 from pabal.streams import col
 
 ENVELOPE = '{"schema":null,"payload":{"id":%d}}'
@@ -32,7 +33,8 @@ def test_the_rows_are_those_of_a_dict(wide: Topic, spellings: list[str]) -> None
             key: chance.choice([None, f"{key} at {second}"]) for key in chance.sample(range(20), 8)
         }
         keys = [chance.choice(spellings) % key for key in rows]
-        wide.write([*rows.values()], keys=keys, time=datetime(2020, 1, 1, 0, 0, second))
+        time = datetime(2020, 1, 1, 0, 0, second)
+        wide.write([*rows.values()], keys=keys, time=time, key_serializer=key_bytes)
         model |= rows
     assert sorted(wide.read(latest=True).values) == sorted(filter(None, model.values()))
 
@@ -81,7 +83,7 @@ def test_times_are_equal_whatever_their_zone(topic: Topic) -> None:
 
 def test_a_tombstone_has_the_names_of_the_keys_that_are_spelled_like_it(topic: Topic) -> None:
     topic.write({"id": 1}, key="id")
-    topic.write([1, None, 5], keys=[{"id": 1}, 1, {"other": 5}])
+    topic.write([1, None, 5], keys=[{"id": 1}, 1, {"other": 5}], key_serializer=key_bytes)
     assert topic.read(latest=True).values == [5]
     assert topic.count(latest=True, key={"id": 1}) == 0
 

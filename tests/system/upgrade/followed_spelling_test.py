@@ -3,7 +3,7 @@
 import json
 
 import pabal
-from pabal._keys.followed import restored_spelling
+from pabal._keys.spelling import Spelling
 from pabal.streams import col
 
 SAMPLE = (
@@ -13,8 +13,8 @@ SAMPLE = (
 
 
 def test_the_sample_spells_a_key():
-    spelling = restored_spelling(json.loads(SAMPLE))
-    assert spelling.bytes_of({"id": "7", "shop": 1}) == b'{"shop": "1", "id": 7}'
+    spelling = Spelling.restored(json.loads(SAMPLE))
+    assert spelling({"id": "7", "shop": 1}) == b'{"shop": "1", "id": 7}'
 
 
 def test_a_program_goes_on_with_its_stored_spelling():

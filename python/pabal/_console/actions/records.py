@@ -14,7 +14,7 @@ from pabal._console.actions.action import Outcome, action, on_topic
 from pabal._console.markup.record_fields import Header, has_damaged_name, headers_of
 from pabal._console.markup.record_views import View, view_of
 from pabal._console.page_request import address
-from pabal._console.readings.conventions import Draft, encoded, partition_of
+from pabal._console.readings.conventions import Draft, encoded, key_remark
 from pabal._console.readings.envelopes import Lens
 from pabal._console.readings.query import Query
 from pabal._console.readings.searches import Searches, all_matches, records_at
@@ -51,7 +51,8 @@ def send_record(
     has_key = key or key_as in ("escapes", "hex")
     key_bytes = encoded(source, topic, "key", Draft(key_as, key)) if has_key else None
     value_bytes = encoded(source, topic, "value", Draft(value_as, value))
-    return _send(source, topic, partition, key_bytes, value_bytes, headers_of(headers))
+    parts = key_bytes, value_bytes, headers_of(headers)
+    return _send(source, topic, partition, *parts, is_text=key_as == "text")
 
 
 @action(
@@ -178,20 +179,16 @@ def _send(
     key: bytes | None,
     value: bytes | None,
     headers: list[Header],
+    *,
+    is_text: bool = False,
 ) -> Outcome:
     with source.admin() as admin:
         described = admin.describe_topic(topic, timeout=TIMEOUT)  # Creates none.
     count, reason = len(described.partitions), ""
     if partition is not None and not 0 <= partition < count:
         raise ValueError(f"{topic} has no partition {partition}; it has {count}")
-    if key is not None and count > 1:
-        usual, reason = partition_of(source, described, key)
-        if partition is None:
-            partition = usual
-        elif usual in (None, partition):
-            reason = ""
-        else:
-            reason = f"By its key, it would have gone to partition {usual}."
+    if key:
+        reason = key_remark(source, described, key, is_text=is_text, partition=partition)
     patience_ms = int(TIMEOUT * 1000)
     with Producer(
         **source.connection,

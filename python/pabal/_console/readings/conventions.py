@@ -1,30 +1,29 @@
-"""How a topic's producers encode and place their records, so that the console does the same."""
+"""How a topic's producers encode and place their records, for the form that sends one."""
 
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
-from pabal._client.producing.partitioners import partitions_for
-from pabal._console.markup.record_fields import bytes_of, field_of
+from pabal._client.producing.partitioners import partition_for
+from pabal._console.markup.record_fields import SPELLINGS, bytes_of, field_of
 from pabal._console.markup.record_views import MOST_SHOWN, View, view_of
 from pabal._console.readings.extents import extent_of
-from pabal._console.readings.key_sample import take_sample
-from pabal._console.readings.key_statistics import HASHES, census_of
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import EXPECTED, Reading, subject
-from pabal._health.finding import named
+from pabal._keys.agreement import Disagreement, Intent, disagreement, given_keys
+from pabal._keys.look import hasty_look
 from pabal._protocol.descriptions import TopicDescription
-from pabal.errors import KafkaError
+from pabal.admin._admin import client_of
 from pabal.registry._client import RegistryError
 from pabal.registry._schemas.typed_json import SchemaWriter
 from pabal.tables._search.decoding import Part, decoder_for
 from pabal.tables._search.topic_search import newest
 
-__all__ = ["Draft", "draft_of", "encoded", "partition_of", "usual_drafts"]
+__all__ = ["Draft", "draft_of", "encoded", "key_remark", "usual_drafts"]
 
 _PARTS: tuple[Part, ...] = ("key", "value")
-_SAMPLE_COUNT = 5000
 
 
 class Draft(NamedTuple):
@@ -84,23 +83,32 @@ def _usual_drafts(source: Source, topic: str) -> dict[Part, Draft]:
     return drafts
 
 
-def partition_of(source: Source, topic: TopicDescription, key: bytes) -> tuple[int | None, str]:
-    """Return where a key belongs, and why. None leaves it to the default partitioner."""
+def key_remark(
+    source: Source, topic: TopicDescription, key: bytes, *, is_text: bool, partition: int | None
+) -> str:
+    """Return where else a key would have gone, or raise if it clearly disagrees with its topic.
+
+    Only text can have the wrong spelling, and only a record without a partition the wrong hash.
+    """
     count = len(topic.partitions)
-    try:
-        found = census_of(take_sample(source, topic, _SAMPLE_COUNT), count)
-    except KafkaError as error:
-        return None, f"That is by murmur2; the topic's keys cannot be read: {error}"
-    if same := next((one for one in found.keys if one.newest.key == key), None):
-        others = sorted(same.partitions.keys() - {same.newest.partition})
-        split = f" Earlier ones are in partition {named(others)}." if others else ""
-        return same.newest.partition, f"The last record with this key is there.{split}"
-    rules, is_certain = found.placement
-    if not rules:
-        doubt = ", although the topic's keys fit no known partitioner" if found.keys else ""
-        return None, f"That is by murmur2{doubt}."
-    name = rules[0].partitioner
-    is_sure = is_certain and rules == ((name, count),)
-    fit = "fits" if is_sure else "may not have placed all of"
-    (partition,) = partitions_for([key], count, partitioner=name)
-    return partition, f"That is by {HASHES[name][0]}, which {fit} the newest keys."
+    intent = Intent(given_keys([key] * is_text, (), {}), is_hashed=True)
+    with source.admin() as admin:
+        look = partial(hasty_look, client_of(admin), source.connection, topic)
+        found = disagreement(intent, topic, look) or Disagreement()
+    usual = partition_for(key, count, partitioner=found.partitioner or "java")
+    if partition is not None:
+        found = found._replace(partitioner=None)
+    if found == Disagreement():
+        is_usual = partition in (None, usual) or usual is None
+        return "" if is_usual else f"By its key, it would have gone to partition {usual}."
+    ways, spelled = [], found.spelling(found.key) if found.spelling else key
+    if found.spelling:
+        kind, typed = field_of(spelled)
+        ways.append(f"{typed} as Key" + f", with Key as {SPELLINGS[kind]}" * (kind != "text"))
+    if name := found.partitioner:
+        home = partition_for(spelled, count, partitioner=name)
+        ways.append(f'{home} as Partition, which is where partitioner="{name}" puts it')
+    as_typed = f"; Key as {SPELLINGS['escapes']} sends the key as it is" * bool(found.spelling)
+    raise ValueError(
+        f"{found.cause(topic.name)}. To write alike, enter {', and '.join(ways)}{as_typed}"
+    )

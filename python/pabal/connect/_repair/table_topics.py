@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal._client.settings import PartitionerName
-from pabal._keys.spelling import Spelling
+from pabal._keys.look import Look
 from pabal.connect._source_items import Offset, SourceBatch
 
 Item = Offset[Any] | SourceBatch[Any] | None  # None asks for a commit.
@@ -94,13 +94,9 @@ class TableTopics:
         """Return whether nothing was ever sent to a topic."""
         return True
 
-    def spelling(self, topic: str, names: Sequence[str]) -> Spelling | None:
-        """Return how a topic's keys with these fields are spelled, if a source can follow that."""
-        return None
-
-    def partitioner(self, topic: str) -> PartitionerName | None:
-        """Return the partitioner that has placed a topic's keys, if a source has to follow it."""
-        return None
+    def look(self, topic: str) -> Look:
+        """Return what a topic shows of its keys, if a source can follow them."""
+        return Look()
 
     def place_by(self, topic: str, partitioner: PartitionerName) -> None:
         """Have a partitioner place the keys of the later batches for a topic."""

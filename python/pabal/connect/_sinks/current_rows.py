@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from pabal._keys.equal_keys import EqualKeys, spelling_of
+from pabal._keys.equal_keys import EqualKeys, pattern_of
 from pabal._keys.values import row_identity
 from pabal._rows.changes import POSITION, Headers
 from pabal._rows.decoding import DELETED, is_marked_delete
@@ -135,7 +135,7 @@ class _Aliases:
             keys = changes["_key"].filter(pc.equal(changes["_topic"], topic)).drop_null()
             if len(keys):
                 self._keys[topic] = keys
-                spelling = f"^(?:{spelling_of(keys[0].as_py())})$"
+                spelling = f"^(?:{pattern_of(keys[0].as_py())})$"
                 if pc.all(pc.match_substring_regex(keys, spelling)).as_py():
                     self._spellings[topic] = spelling
                 else:

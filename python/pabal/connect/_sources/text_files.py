@@ -22,8 +22,10 @@ from typing import Any, ClassVar
 
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, since_1970
-from pabal._keys.followed import restored_spelling, stored_spelling
-from pabal._keys.spelling import Spelling
+from pabal._client.producing.partitioners import key_partitioner
+from pabal._client.settings import PartitionerName
+from pabal._keys.followed import followed_partitioner, followed_spelling
+from pabal._keys.spelling import Spelling, key_like
 from pabal._rows import changes
 from pabal._rows.announced_columns import Announcement
 from pabal._rows.json_values import from_json, to_json
@@ -84,6 +86,8 @@ class _FileSource(PollingSource[FilesOffset]):
     _: KW_ONLY
     pattern: str | None = None
     key: Sequence[str] = ()
+    key_like: str | None = None
+    partitioner: PartitionerName | None = None
     types: Mapping[str, str] = field(default_factory=dict)
     encoding: str | None = None
     settle_seconds: float | None = None
@@ -108,13 +112,17 @@ class _FileSource(PollingSource[FilesOffset]):
         if self.pattern and "/" in self.pattern:
             raise ValueError("pattern is for the names in one folder, and cannot have a slash")
         check_types(self.types)
+        if self.partitioner is not None:
+            key_partitioner(self.partitioner)
+        example = self.key_like
+        self._given_spelling = None if example is None else key_like(example, fields=self._key)
 
     def __post_init__(self) -> None:
+        self._key = [self.key] if isinstance(self.key, str) else list(self.key)
         try:
             self._check_settings()
         except ValueError as error:
             raise ConfigError(str(error)) from None
-        self._key = [self.key] if isinstance(self.key, str) else list(self.key)
         self._offset: FilesOffset = {"files": {}, "columns": {}}
         self._watches: dict[str, _Watch] = {}
         self._problems: dict[str, str] = {}
@@ -373,34 +381,50 @@ class _FileSource(PollingSource[FilesOffset]):
             record = SourceRecord(self.topic, data, offset=None)
             self.context.reject(record, f"{name}, line {line}: {reason}")
         headers = {changes.COLUMNS: changes.encode_columns(types)}
-        if keys:
-            self._follow_partitioner(is_first=not known)
-        if keys and (spelling := self._spelling(keys[0], is_first=not known)):
+        if keys and not known:
+            self._follow(keys[0])
+        if keys and (partitioner := self.partitioner or self._offset.get("partitioner")):
+            self.context._topics.place_by(self.topic, partitioner)
+        if keys and (spelling := self._spelling()):
             keys = [_respelled(keys[0], spelling)]
             if spelling.form in ("bare", "array"):  # Such keys do not name their fields.
                 headers[KEY] = to_json(dict.fromkeys(spelling.names)).encode()
         offset = self._store(name, progress)
         yield SourceBatch(self.topic, values, *keys, offset=offset, headers=headers)
 
-    def _follow_partitioner(self, *, is_first: bool) -> None:
-        """Have the keys placed as the topic's were before the first rows."""
-        topics = self.context._topics
-        if is_first and (found := topics.partitioner(self.topic)):
-            self._offset = {**self._offset, "partitioner": found}
-        if stored := self._offset.get("partitioner"):
-            topics.place_by(self.topic, stored)
+    def _follow(self, keys: list[bytes]) -> None:
+        """Record how the topic's keys were spelled and placed before these first ones."""
+        if self.key_like is not None and self.partitioner is not None:
+            return
+        look, spelling, partitioner = self.context._topics.look(self.topic), None, None
+        is_own = partial(_is_own, keys)
+        try:
+            if self.key_like is None:
+                spelling = followed_spelling(look, self.topic, self._key, is_own, _as_setting)
+            if self.partitioner is None:
+                partitioner = followed_partitioner(look, self.topic)
+        except ValueError as error:
+            raise ConfigError(str(error)) from None
+        if spelling:
+            self._offset = {**self._offset, "spelling": spelling.stored()}
+        if partitioner:
+            self._offset = {**self._offset, "partitioner": partitioner}
 
-    def _spelling(self, keys: list[bytes], *, is_first: bool) -> Spelling | None:
-        """Return the spelling that the topic had before the first rows, unless it is their own."""
-        found = self.context._topics.spelling(self.topic, self._key) if is_first else None
-        if found and _respelled(keys, found) != keys:
-            self._offset = {**self._offset, "spelling": stored_spelling(found)}
+    def _spelling(self) -> Spelling | None:
         stored = self._offset.get("spelling")
-        return restored_spelling(stored) if stored else None
+        return self._given_spelling or (Spelling.restored(stored) if stored else None)
+
+
+def _is_own(keys: list[bytes], spelling: Spelling) -> bool:
+    return _respelled(keys, spelling) == keys
+
+
+def _as_setting(spelling: Spelling) -> str:
+    return f"key_like={spelling.example!r}"
 
 
 def _respelled(keys: list[bytes], spelling: Spelling) -> list[bytes]:
-    return [spelling.bytes_of(from_json(key)) or b"" for key in keys]
+    return [spelling(from_json(key)) or b"" for key in keys]
 
 
 def _shown(name: str) -> str:
@@ -433,6 +457,12 @@ class CsvSource(_FileSource, CsvFormat):
         The names to read in a folder, such as ``orders-*.txt``. By default, ``.csv`` and ``.tsv``.
     key : list of str
         The columns of the records' key. If there is a key, an edited file is sent again.
+    key_like : str, optional
+        An example of how keys are spelled, as for `pabal.serializers.key_like`. By default they are
+        JSON objects, or are spelled like the keys that the topic has when the source begins.
+    partitioner : str, optional
+        The partitioner for the keys, such as ``"librdkafka"``. By default it is Java's, or the one
+        that has placed the keys that the topic has when the source begins.
     types : dict
         The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``. In such
         columns, ``($5.00)`` is -5.00, ``12%`` is 0.12, and two-digit years are from 1969 to 2068.
@@ -488,7 +518,7 @@ class JsonLinesSource(_FileSource):
 
     Parameters
     ----------
-    path, topic, key, types, encoding, settle_seconds, max_line_bytes
+    path, topic, key, key_like, partitioner, types, encoding, settle_seconds, max_line_bytes
         As for `CsvSource`.
     pattern : str, optional
         The names to read in a folder. By default, ``.jsonl``, ``.ndjson`` and ``.json``.

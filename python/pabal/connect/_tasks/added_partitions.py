@@ -11,7 +11,7 @@ from itertools import islice
 from operator import attrgetter
 
 from pabal._client.producing.partitioners import partitions_for
-from pabal._keys.growth import Growth, growth_in
+from pabal._keys.placement import Growth, explain
 from pabal._protocol.records import Record
 from pabal.connect._tasks.backlog import Backlog, Offsets
 from pabal.connect._tasks.batches import Batch
@@ -56,7 +56,7 @@ class AddedPartitions:
     def _sample(self, topic: str, count: int) -> None:
         logs = self._backlog.logs(self._backlog.unwritten(topic))
         sample = (one for log in logs for one in islice(log, _SAMPLE_RECORDS // count + 1))
-        growth = growth_in([(one.key, one.partition) for one in sample if one.key], count)
+        growth = explain([(one.key, one.partition) for one in sample if one.key], count).growth
         self._counts[topic] = count
         self._grown.pop(topic, None)
         if growth and growth.partition_counts != [count]:

@@ -20,7 +20,7 @@ from itertools import islice, takewhile
 from typing import Any
 
 from pabal import _core
-from pabal._keys.equal_keys import NOT_JSON, spelling_of
+from pabal._keys.equal_keys import NOT_JSON, pattern_of
 from pabal._keys.schemas import NO_SCHEMA, KeyHistory, KeySchema
 from pabal._keys.values import parsed_key
 from pabal._protocol.records import Record, TopicPartition
@@ -80,7 +80,7 @@ class _Topic:
             return str(frame[0]) if frame[0] and self.has_schema_ids else None
         text = key_text(record.key or b"")
         known = (spelling for spelling in self.spellings if re.fullmatch(spelling, text))
-        spelling = next(known, None) or spelling_of(text)
+        spelling = next(known, None) or pattern_of(text)
         return None if spelling == NOT_JSON and not (self.is_mixed and text) else spelling
 
     def admits(self, record: _Record) -> bool:

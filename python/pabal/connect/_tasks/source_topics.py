@@ -10,8 +10,8 @@ from typing import Literal
 
 from pabal import errors
 from pabal._client.settings import PartitionerName
-from pabal._keys.followed import topic_partitioner, topic_spelling
-from pabal._keys.spelling import Spelling
+from pabal._keys.followed import first_look
+from pabal._keys.look import Look
 from pabal.connect._config.error import ConfigError, TopicRefused
 from pabal.connect._repair.new_keys import NewKeys
 from pabal.connect._repair.snapshot_diff import Comparison
@@ -71,12 +71,9 @@ class LiveTopics(TableTopics):
     def is_empty(self, topic: str) -> bool:
         return not any(self._offsets(topic, "latest"))
 
-    def spelling(self, topic: str, names: Sequence[str]) -> Spelling | None:
+    def look(self, topic: str) -> Look:
         # Transforms may change the topic and the key, and a converter spells keys itself.
-        return topic_spelling(self._clients, topic, names) if self.pipeline.is_empty else None
-
-    def partitioner(self, topic: str) -> PartitionerName | None:
-        return topic_partitioner(self._clients, topic) if self.pipeline.is_empty else None
+        return first_look(self._clients, topic) if self.pipeline.is_empty else Look()
 
     def place_by(self, topic: str, partitioner: PartitionerName) -> None:
         self.partitioners[topic] = partitioner

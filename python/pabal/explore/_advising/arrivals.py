@@ -68,7 +68,7 @@ def arrivals_of(data: Dataset, time: Columns | None, rate: float | None) -> Arri
         raise ValueError(f"time takes one column, or a date and a time of day, not {list(names)}")
     name, times = key_name(names), np.empty(len(data), np.int64)
     try:
-        unit = _unit(data.sample[names[0]])
+        unit = _unit(data.sampled(names[0]))
         for at, batch in data.batches(names):
             moments = _microseconds(decoded(batch[0]), unit)
             if names[1:]:
@@ -95,7 +95,7 @@ def arrivals_of(data: Dataset, time: Columns | None, rate: float | None) -> Arri
             f"the times in {name!r} lie over {_MOST_YEARS} years apart: "
             "replace placeholders such as 9999-12-31 with nulls"
         )
-    start = _start(int(times[0]), decoded(data.sample[names[0]]))
+    start = _start(int(times[0]), decoded(data.sampled(names[0])))
     times -= int(times[0])
     return Arrivals(times, tuple(notes), names, rows, start, time is None and not data.live)
 

@@ -11,6 +11,7 @@ from pabal import _core
 from pabal._client.producing.partitioners import key_partitioner, partitions_for
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._client.settings import Partitioner, PartitionerName
+from pabal._keys.fields import selected
 from pabal._partitioning.dataset import Dataset, decoded, distinct_rows, is_text
 from pabal._partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from, filling_of
 from pabal._partitioning.key_counts import Sends, Tally
@@ -125,7 +126,7 @@ class Writer:
         recipe, count = self.recipe(columns), len(self.data)
         hashes = np.empty(count, np.uint32)
         kinds = np.full(count, 2, np.uint8)  # 0 for a null key, 1 for an empty one, 2 for others.
-        sample = self.data.sample.select(columns).combine_chunks().to_batches()[0]
+        sample = selected(self.data.sample, columns).combine_chunks().to_batches()[0]
         size_bytes = pc.sum(pc.binary_length(key_column(sample, recipe)), min_count=0).as_py()
         needs_encoding = (
             columns[1:] or recipe.key_serializer or not is_text(decoded(sample[0]).type)

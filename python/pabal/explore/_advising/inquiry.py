@@ -190,7 +190,7 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
             candidate = Candidate(forecast, keyed, counts, fewest)
             stays = columns == present and (is_open or candidate.pick.is_enough)
             is_unasked = keys is None and columns != ordered
-            may_be_measured = is_unasked and not is_text(decoded(data.sample[columns[0]]).type)
+            may_be_measured = is_unasked and not is_text(decoded(data.sampled(columns[0])).type)
             wishes = keyed.breaks_order, not stays, is_unasked
             ranks[candidate] = wishes, candidate.flaws, may_be_measured, candidate.cost
     if is_open and not writer.function:

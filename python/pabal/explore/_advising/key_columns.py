@@ -22,7 +22,7 @@ def columns_of(key: object, data: Dataset, use: str) -> Columns:
         raise TypeError(f"{use} must be the name of a column or a list of names, not {key!r:.60}")
     for name in names:
         data.check(name, use)
-        if pa.types.is_nested(data.sample[name].type):
+        if pa.types.is_nested(data.sampled(name).type):
             raise TypeError(
                 f"cannot use {name!r} for {use}: it has lists or objects; "
                 "make a column of the item that identifies a row"
@@ -36,7 +36,7 @@ def plausible(data: Dataset, time: Columns) -> tuple[list[Columns], list[str]]:
     for name in data.sample.column_names:
         if name in time or (data.live and name in (data.live.key, data.live.timestamp)):
             continue
-        column = decoded(data.sample[name])
+        column = decoded(data.sampled(name))
         if reason := "several types" if name in data.unusable else _objection(column):
             omitted[reason].append(name)
         else:
@@ -55,7 +55,7 @@ def spelling_notes(data: Dataset, keys: list[Columns]) -> list[str]:
         f"The fractions in {name} are hashed as a frame has them. A client that spells "
         "9.5 as 9.50 gets other partitions; to keep a spelling, read the column as text."
         for name in sorted({name for columns in keys for name in columns})
-        if pa.types.is_floating(data.sample[name].type) and _has_fractions(data.sample[name])
+        if pa.types.is_floating(data.sampled(name).type) and _has_fractions(data.sampled(name))
     ]
 
 

@@ -97,7 +97,8 @@ def _real_counts(
     topic = cluster.create_topic(writer.topic, partitions=partitions)
     columns = None if writer.function else keyed.columns  # A function may look at the value.
     rows = writer.data.take(writer.arrivals.rows_of(records), columns)
-    serializer = writer.recipe(keyed.columns).key_serializer
+    recipe = writer.recipe(keyed.columns)
+    serializer = recipe.key_serializer or recipe.spelling
     partitioner = writer.function or writer.partitioner
     topic.write(rows, key=keyed.columns, key_serializer=serializer, partitioner=partitioner)
     counts = tuple(end for _, end in topic.offsets())

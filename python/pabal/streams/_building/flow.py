@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, Self, TypeVar
 from pabal._base.arguments import TopicName, mapping_of, text, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
+from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.serializers import Format, Serializer, serializer_of
+from pabal._client.settings import PartitionerName
 from pabal.streams._building.destinations import listed_topics
 from pabal.streams._building.grouped import Grouped, as_table
 from pabal.streams._building.node import Columns, Exprs, Node, key_of, labelled
@@ -166,6 +168,7 @@ class Flow(Generic[T]):
         topics: Iterable[TopicName] | None = None,
         value_serializer: Serializer | Format | None = None,
         key_serializer: Serializer | Format | None = None,
+        partitioner: PartitionerName | None = None,
     ) -> None:
         """Write the rows to a topic, with their keys, timestamps and headers.
 
@@ -185,6 +188,9 @@ class Flow(Generic[T]):
         key_serializer : str or callable, optional
             Turns a key into bytes, e.g. ``long_serializer``. It gets the value of the key's column,
             a dict if there are several or its schema is a record, or the bytes of an unknown key.
+        partitioner : str, optional
+            The partitioner for the keys, such as ``"librdkafka"``. By default it is Java's, or the
+            one that has placed the keys that the topic has when the program first starts.
 
         Examples
         --------
@@ -200,13 +206,14 @@ class Flow(Generic[T]):
             serializer = serializer_of(serializer, "value_serializer")
         if isinstance(key_serializer, str):
             key_serializer = serializer_of(key_serializer, "key_serializer")
+        placing = {} if partitioner is None else {"partitioner": key_partitioner(partitioner)}
         node = self._node if key_serializer is None else self._node.with_joined_key()
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
             node = _with_hidden(node, label, "destination", topic.cast(str))
             if serializer is not None or key_serializer is not None:
                 # A serializer is told its topic, which names the subject of its schema.
-                return self._to_each(topic, names, serializer, key_serializer)
+                return self._to_each(topic, names, serializer, key_serializer, partitioner)
         elif topics is None:
             label, name, names = f"to({topic_name(topic)})", topic_name(topic), []
         else:
@@ -223,6 +230,7 @@ class Flow(Generic[T]):
             writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
             options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
             options["detailed_types"] = detailed_types(node.step)
+            options |= placing
             return node.then("sink", label, name=None, call=writes, rows=None, **options)
 
         node.ending(sink)
@@ -234,13 +242,19 @@ class Flow(Generic[T]):
         names: list[str],
         serializer: Serializer | None,
         key_serializer: Serializer | None,
+        partitioner: PartitionerName | None,
     ) -> None:
         if not names:
             raise TypeError("with a serializer, to() needs topics= for an expression")
         chosen = choice.cast(str)
         for name in names:
             branch = self.filter(chosen == name)
-            branch.to(name, value_serializer=serializer, key_serializer=key_serializer)
+            branch.to(
+                name,
+                value_serializer=serializer,
+                key_serializer=key_serializer,
+                partitioner=partitioner,
+            )
         # The others fail there.
         self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 

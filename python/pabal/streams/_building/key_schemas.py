@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pabal import errors
-from pabal._keys.equal_keys import has_two_spellings, spelling_of
+from pabal._keys.equal_keys import has_two_spellings, pattern_of
 from pabal._protocol.records import Record
 from pabal._rows.changes import POSITION
 from pabal._rows.decoding import key_text
@@ -107,7 +107,7 @@ def _watching(
 
     def check_first_key(key: bytes) -> str:
         """Make up for the checks of the start, since a task sees only its own partition."""
-        if (spelling := spelling_of(key_text(key))) in checked:
+        if (spelling := pattern_of(key_text(key))) in checked:
             return ""
         try:
             with Clients(clients.servers, clients.given) as readers:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache, partial
 from typing import Any
 
 from pabal import _core
 from pabal._client.producing.partitioners import key_partitioner
-from pabal._keys.followed import topic_partitioner, topic_spelling
+from pabal._keys.followed import first_look, followed_partitioner, followed_spelling
 from pabal._keys.spelling import Spelling
 from pabal.streams._building.steps import Step
 from pabal.streams._functions.stateless import key_serializer_call
@@ -22,7 +23,7 @@ class OutputKeys:
     """The ``spellings`` and ``partitioners``, by topic, that a program follows."""
 
     def __init__(self, clients: Clients, listing: ProgramTopic) -> None:
-        self._clients = clients
+        self._look = cache(partial(first_look, clients))
         self._is_new = listing.is_new
         self.spellings = listing.spellings
         self.partitioners = listing.partitioners
@@ -31,11 +32,16 @@ class OutputKeys:
         """Return a step as it is, but a sink with the spelling and the hash of its topic's keys."""
         if step.kind != "sink" or not (topic := step.options["topic"]):
             return step
-        if self._is_new and (found := topic_partitioner(self._clients, topic)):
+        if "partitioner" not in step.options:
+            step = self._placed(step, topic)
+        return step if step.call else self._spelled(step, topic)
+
+    def _placed(self, step: Step, topic: str) -> Step:
+        if self._is_new and (found := followed_partitioner(self._look(topic), topic)):
             self.partitioners[topic] = found
         if name := self.partitioners.get(topic):
-            step = replace(step, options={**step.options, "partitioner": key_partitioner(name)})
-        return step if step.call else self._spelled(step, topic)
+            return replace(step, options={**step.options, "partitioner": key_partitioner(name)})
+        return step
 
     def _spelled(self, step: Step, topic: str) -> Step:
         shape = step.inputs[0].shape
@@ -44,7 +50,8 @@ class OutputKeys:
         names = [field.name for field in shape.key]
         spelling = self.spellings.get(topic)
         if spelling is None and self._is_new:
-            spelling = topic_spelling(self._clients, topic, names)
+            is_own = partial(_is_own, shape=shape)
+            spelling = followed_spelling(self._look(topic), topic, names, is_own, _as_argument)
         if spelling is None or not spelling.fits(names) or _is_own(spelling, shape):
             return step
         self.spellings[topic] = spelling
@@ -53,10 +60,14 @@ class OutputKeys:
         def spelled(key: dict[str, Any]) -> bytes | None:
             if not is_table and all(value is None for value in key.values()):
                 return None  # The record has no key.
-            data = spelling.bytes_of(key)
+            data = spelling(key)
             return _NULL_GROUP if data is None else data
 
         return replace(step, call=key_serializer_call(spelled, shape.key, topic, takes_dict=True))
+
+
+def _as_argument(spelling: Spelling) -> str:
+    return f"to(..., key_serializer={spelling!r})"
 
 
 def _is_own(spelling: Spelling, shape: _core.Shape) -> bool:

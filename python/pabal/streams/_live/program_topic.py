@@ -18,7 +18,6 @@ from contextlib import closing
 from typing import Any, NamedTuple
 
 from pabal import _core
-from pabal._keys.followed import restored_spelling, stored_spelling
 from pabal._keys.spelling import Spelling
 from pabal._rows.arrow_names import spelling_of, type_spelled
 from pabal.admin._internal_topics.table import Table
@@ -119,7 +118,7 @@ class ProgramTopic:
     @property
     def spellings(self) -> dict[str, Spelling]:
         """See `output_keys`."""
-        return {topic: restored_spelling(one) for topic, one in self._listed("spelling").items()}
+        return {topic: Spelling.restored(one) for topic, one in self._listed("spelling").items()}
 
     @property
     def partitioners(self) -> dict[str, str]:
@@ -158,7 +157,7 @@ class ProgramTopic:
 
     def set_followed(self, spellings: Mapping[str, Spelling], hashes: Mapping[str, str]) -> None:
         """List the spellings of keys and the partitioners that some outputs follow."""
-        entries = {f"spelling/{topic}": stored_spelling(one) for topic, one in spellings.items()}
+        entries = {f"spelling/{topic}": one.stored() for topic, one in spellings.items()}
         entries |= {f"partitioner/{topic}": {"name": name} for topic, name in hashes.items()}
         self._write(entries, self._clients.timeout)
 

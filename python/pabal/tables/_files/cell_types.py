@@ -214,6 +214,11 @@ class Column:
         return self._is_key and self.is_open and any(self._scales)
 
     @property
+    def is_padded_key(self) -> bool:
+        """Whether the cells are keys that stay text because of one such as ``250.0``."""
+        return bool(self._padded) and not self.is_open
+
+    @property
     def standard_kind(self) -> str | None:
         """The type of the cells that mean what they say in JSON or ISO 8601, if any do."""
         spelling = self._spelling()

@@ -152,6 +152,7 @@ def _chunks_of_csv(
         warn(f"{path}: {note}")
     for name, note in table.column_notes().items():
         recipe.caution(name, f"{path}: {note}")
+    recipe.note_padded(name for name, column in table.columns.items() if column.is_padded_key)
     if not any(table.kinds().values()):
         warn(f"{path} has no values")
     types = {name: type_named(kind) for name, kind in kinds.items()}
@@ -166,7 +167,7 @@ def _chunks_of_csv(
 
 
 def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers) -> Chunk:
-    recipe.check_fields(types)
+    recipe.check_fields(types, are_flat=True)
     recipe.check_metadata(types)
     keys = None if recipe.key is None else csv_keys(values, types, recipe)
     field = recipe.timestamp

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 from pabal._rows.changes import Headers
 from pabal.tables._writing import writing
-from pabal.tables._writing.chunks import Recipe
+from pabal.tables._writing.chunks import Chunk, Recipe
 
 __all__ = ["Outgoing", "encoded", "repeated"]
 
@@ -22,14 +22,19 @@ class Outgoing(NamedTuple):
     time: float | None = None
 
 
-def encoded(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterator[Outgoing]:
+def encoded(
+    data: Any,
+    recipe: Recipe,
+    file_options: Mapping[str, Any],
+    check: Callable[[Iterable[Chunk]], Iterable[Chunk]] = iter,
+) -> Iterator[Outgoing]:
     """Yield a record for each row."""
     chunks = writing.chunks_of(data, recipe, file_options)
     if recipe.key is not None:
         chunks = writing.naming_key(chunks, recipe)
     elif (labels := writing.labels_of(data)) is not None:
         chunks = writing.naming_key(writing.with_keys(chunks, labels, recipe), recipe)
-    for chunk in chunks:
+    for chunk in check(chunks):
         for values, keys, times, headers, *_ in chunk.uniform_parts():
             for at, value in enumerate(values):
                 yield Outgoing(

@@ -36,6 +36,7 @@ from pabal.tables._row_headers import RowHeaders
 from pabal.tables._search.filtering import Sieve
 from pabal.tables._search.key_choice import KeySieve
 from pabal.tables._search.terms import Term
+from pabal.tables._source import Source
 
 if TYPE_CHECKING:
     from pabal._rows.avro_defaults import AvroDefaults
@@ -87,6 +88,7 @@ class RowDecoder:
     ) -> None:
         self.topic = topic
         self.fields = fields
+        self.source: Source | None = None  # Each row gets it, for a later copy.
         self._key = options.get("key")
         self.unwraps = flag(options.get("unwrap", False), "unwrap")
         self.ignores_envelopes = "unwrap" in options and not self.unwraps
@@ -165,6 +167,7 @@ class RowDecoder:
             has_plain_values=not self.value_format,
             protobuf=self._schemas.protobuf if self._schemas else {},
             keep=self._keep,
+            source=self.source,
             row_class=Row,
             headers_class=RowHeaders,
             number_class=ExactNumber,
@@ -183,6 +186,7 @@ class RowDecoder:
             return None
         data = record.value
         row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
+        row._note_source(self.source, key)
         if (self.has_registry and _has_schema(record, data)) or any(self._chosen.values()):
             self._keep(row, record.key, data)
         return row

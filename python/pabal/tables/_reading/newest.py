@@ -13,11 +13,12 @@ from functools import partial
 from itertools import chain
 
 from pabal import _core
+from pabal._base.arguments import flag
 from pabal._base.plurals import counted
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.object_contents import as_data
 from pabal._client.serializing.serializers import SerializationError
-from pabal._keys.growth import growth_in
+from pabal._keys.placement import Growth, Place, explain
 from pabal._keys.schemas import KeyHistory, KeySchema
 from pabal._keys.values import KeyValues, Recipe, is_read_by_core, parsed_key, row_identity
 from pabal._protocol.records import Record
@@ -27,6 +28,7 @@ from pabal._rows.layout import DESCRIBING, FRAME, Layout
 from pabal._rows.registry_formats import SCHEMA_IDS
 from pabal._rows.unwrapping import Unwrapper, debezium_operation
 from pabal.errors import PabalError
+from pabal.tables._options import Latest
 from pabal.tables._reading.decoding import RowDecoder, text_or_bytes
 from pabal.tables._search.declarations import layout_if_valid
 
@@ -39,8 +41,6 @@ _AMBIGUOUS = (
     'the topic name different fields: pass key_deserializer="bytes" to compare their bytes'
 )
 _SAMPLE_COUNT = 400
-# For so long after a topic has grown, a producer may use the earlier number of partitions.
-_STALE_MS = 10 * 60_000
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
 _TRUNCATED = (
     "is null, because the table was truncated: latest=True keeps the earlier rows unless since= "
@@ -71,37 +71,61 @@ def newest_records(read: Read, decoder: RowDecoder, unwrap: Unwrapper) -> _core.
             return newest
 
 
+def checked_latest(latest: Latest) -> Latest:
+    """Return the option ``latest``, or raise an error that names its values."""
+    if isinstance(latest, str) and latest not in ("time", "growth"):
+        raise TypeError(f'latest must be True, False, "time" or "growth", not {latest!r}')
+    return latest if isinstance(latest, str) else flag(latest, "latest")
+
+
 def current_offsets(
     newest: _core.NewestRecords,
-    decoder: RowDecoder,
-    partition_count: Callable[[], int],
+    topic: str,
+    partition_count: int,
     oldest: Callable[[int], Iterable[Record]],
+    latest: Latest,
 ) -> _core.OffsetSet:
     """Return the offsets of the current rows, or raise if nothing orders two versions of one.
 
     ``oldest`` returns about so many records from the starts of the partitions.
     """
-    places = newest.spread_keys(_SAMPLE_COUNT)
-    if places and (growth := growth_in(places, count := partition_count())):
-        overlap = _STALE_MS if growth.is_certain else 2**62
-        # A few keys fit by chance. Unless their times agree, other keys have to show the growth.
-        if not growth.is_certain and newest.result()[1]:
-            others = [(one.key, one.partition) for one in oldest(_SAMPLE_COUNT) if one.key]
-            shown = growth_in(places, count, others)
-            growth = shown if shown and shown.is_certain else None
-        if growth:
-            newest.set_growth(key_partitioner(growth.partitioner), growth.partition_counts, overlap)
+    growth = _growth(newest.spread_keys(_SAMPLE_COUNT), partition_count, oldest)
+    if growth and not (growth.is_certain or latest == "growth"):
+        growth = None
+    if latest == "time":
+        newest.trust_timestamps()
+    elif growth:
+        partitioner = key_partitioner(growth.partitioner)
+        newest.set_growth(partitioner, growth.partition_counts, latest == "growth")
     offsets, ties = newest.result()
-    if ties:
-        first, first_offset, second, second_offset = ties[0]
-        raise PabalError(
-            f"latest=True cannot tell the current row of {counted(len(ties), 'key')} in "
-            f"{decoder.topic}, whose last records in two partitions have the same timestamp, or "
-            f"times that may not be those of their writing, such as offset {first_offset} of "
-            f"partition {first} and offset {second_offset} of partition {second}: write these rows "
-            "again, or choose one with partition="
-        )
-    return offsets
+    if not ties:
+        return offsets
+    first, first_offset, second, second_offset = ties[0]
+    doubt = "have the same timestamp, or times that may not be those of their writing"
+    ways = ['pass latest="time" to take the later timestamp'] * (latest != "time")
+    if growth and latest != "growth":
+        sizes = " to ".join(map(str, growth.partition_counts))
+        doubt += f", given that the topic seems to have grown from {sizes} partitions"
+        ways.append('pass latest="growth" to take the partition that the key got last')
+    raise PabalError(
+        f"latest={latest!r} cannot tell the current row of {counted(len(ties), 'key')} in {topic}, "
+        f"such as offset {first_offset} of partition {first} or offset {second_offset} of "
+        f"partition {second}. Their last records in two partitions {doubt}: "
+        f"{', '.join([*ways, 'write these rows again'])}, or choose one with partition="
+    )
+
+
+def _growth(
+    places: list[Place], partition_count: int, oldest: Callable[[int], Iterable[Record]]
+) -> Growth | None:
+    """Return the growth that explains the keys in several partitions, if there is one."""
+    growth = explain(places, partition_count).growth
+    if growth is None or growth.is_certain:
+        return growth
+    # A few keys fit by chance, so other keys have to show the growth.
+    others = ((one.key, one.partition) for one in oldest(_SAMPLE_COUNT) if one.key)
+    shown = explain(sorted({*places, *others}), partition_count).growth
+    return shown if shown and shown.is_certain else growth
 
 
 def refuse_marked(current: Iterable[_core.RecordList], decoder: RowDecoder) -> None:

@@ -19,12 +19,12 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any
 
-from pabal._base.arguments import INT32, LOG_START, flag, items, whole
+from pabal._base.arguments import INT32, LOG_START, items, whole
 from pabal._base.display import progress_line
 from pabal._base.duration import seconds
 from pabal._base.notices import log_once, warn
 from pabal._base.plurals import counted
-from pabal._client.requests import Client, topics
+from pabal._client.requests import Client
 from pabal._core import OffsetSet, RecordList, list_of_rows
 from pabal._protocol.positions import ALL_TIMES, bounds, times_between
 from pabal._protocol.records import ArrowBatch, Record
@@ -34,13 +34,20 @@ from pabal.tables._options import Condition, ReadOptions, check_options
 from pabal.tables._reading.bookmarks import Bookmark, checked_offsets
 from pabal.tables._reading.change_notices import log_altered_columns, log_limits
 from pabal.tables._reading.decoding import RowDecoder
-from pabal.tables._reading.newest import current_offsets, newest_records, refuse_marked
+from pabal.tables._reading.newest import (
+    checked_latest,
+    current_offsets,
+    newest_records,
+    refuse_marked,
+)
 from pabal.tables._reading.unchanged_values import History, UnchangedValues
 from pabal.tables._row import Row
 from pabal.tables._search.filtering import Sieve, fields_in
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader, Window
 from pabal.tables._search.terms import Term
+from pabal.tables._source import Source
+from pabal.tables._topic_config import TopicConfig
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -85,6 +92,7 @@ class Scan:
         check_options(options, ReadOptions)
         self.topic = topic
         self.options = options
+        self.source = Source(TopicConfig(admin, topic))
         self.where: Condition | Term = where
         self.fields = fields_in(None if callable(where) else where)
         self.columns: set[str] | None = None
@@ -99,7 +107,7 @@ class Scan:
         self._admin = admin
         self.bookmark = bookmark = Bookmark(topic, admin, options, where)
         self._partitions = _partitions(options)
-        self._is_latest = flag(options.get("latest", False), "latest")
+        self._latest = checked_latest(options.get("latest", False))
         self._unchanged: UnchangedValues | None = None
         self._lacks_deletes = False  # True if the pass for ``latest`` has found no delete.
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
@@ -117,7 +125,9 @@ class Scan:
 
     def decoder(self) -> RowDecoder:
         """Return a new decoder for the records."""
-        return RowDecoder(self.options, self.topic, self.fields)
+        decoder = RowDecoder(self.options, self.topic, self.fields)
+        decoder.source = self.source
+        return decoder
 
     def rows(self, *, backwards: bool = False) -> Generator[Row]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
@@ -211,7 +221,7 @@ class Scan:
     def within(self, ranges: dict[int, range]) -> Scan:
         """Return a scan of other offsets, without ``latest`` and the limit."""
         scan = copy(self)
-        scan.ranges, scan.offsets, scan.limit, scan._is_latest = ranges, None, None, False
+        scan.ranges, scan.offsets, scan.limit, scan._latest = ranges, None, None, False
         scan._unchanged = None
         return scan
 
@@ -232,7 +242,7 @@ class Scan:
         """Provide the matches of one pass. Afterwards, raise an error if the filter has failed."""
         decoder = self.decoder()
         sieve = decoder.sieve(None if callable(self.where) else self.where)
-        if self._is_latest and self.offsets is None:
+        if self._latest and self.offsets is None:
             self.offsets = self._latest_offsets()
         if self._unchanged:
             sieve.rewrite(self._unchanged)
@@ -267,7 +277,9 @@ class Scan:
 
         unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
         newest = newest_records(read, decoder, unwrap)
-        offsets = current_offsets(newest, decoder, self._partition_count, self._oldest)
+        offsets = current_offsets(
+            newest, self.topic, self.source.partition_count, self._oldest, self._latest
+        )
         if unwrap.has_kept_marks:
             with closing(self._pass(Sieve(), offsets)) as current:
                 refuse_marked(current, decoder)
@@ -280,9 +292,6 @@ class Scan:
     def _oldest(self, count: int) -> Iterator[Record]:
         starts = {at: span[: count // len(self.ranges) + 1] for at, span in self.ranges.items()}
         return chain.from_iterable(self.within(starts)._pass(Sieve(), None))
-
-    def _partition_count(self) -> int:
-        return len(topics.describe(self._admin().within(self._timeout), self.topic).partitions)
 
     def _restore_values(self, histories: list[History], decoder: RowDecoder) -> None:
         if not histories:
@@ -352,6 +361,8 @@ class Scan:
         with reader, progress_line() as show:
             partitions = reader.connect(self._partitions, [*self._firsts, *(self._stops or ())])
             reader.await_leaders(partitions)
+            self.source.topic_id = reader.topic_id
+            self.source.partition_count = reader.partition_count
             self.ranges = self.ranges or self._ranges(reader, partitions)
             advance(0)
             try:

@@ -69,6 +69,7 @@ class Reader(ExitStack):
         self.log_starts: dict[int, int] = {}  # Of partitions in which retention overtook a window.
         self.high_watermarks: dict[int, int] = {}  # At the last call of `ends`.
         self.passed_count = 0  # The offsets that all windows have moved on by.
+        self.topic_id, self.partition_count = "", 0  # At the last call of `partitions`.
         self._topic = topic
         self._sieve = sieve
         self._timeout = timeout
@@ -113,6 +114,7 @@ class Reader(ExitStack):
         """Return the topic's partitions, and note their leaders."""
         described = requests.topics.describe(self._admin.patient(self._timeout), self._topic)
         self._leaders = {one.index: one.leader for one in described.partitions}
+        self.topic_id, self.partition_count = described.id, len(described.partitions)
         return sorted(self._leaders)
 
     def partitions_if_known(self) -> list[int]:

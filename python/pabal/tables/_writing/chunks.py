@@ -18,7 +18,9 @@ from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.serializing.object_contents import as_data, content_of
 from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
 from pabal._core import RowRecords
-from pabal._keys.spelling import Spelling
+from pabal._keys.agreement import EXAMPLE_COUNT, given_keys
+from pabal._keys.fields import column_of, field_in
+from pabal._keys.spelling import BARE, Spelling
 from pabal._protocol.positions import parse_time
 from pabal._protocol.records import Record
 from pabal._rows.changes import Headers
@@ -27,9 +29,9 @@ from pabal._rows.registry_formats import Part
 from pabal.tables._row import Row
 from pabal.tables._writing.copied_headers import copied_headers
 from pabal.tables._writing.copied_parts import kept_parts
+from pabal.tables._writing.copied_places import NO_PARTITION, CopiedPlaces
 from pabal.tables._writing.encoding import encoded, types_header
 from pabal.tables._writing.exports import refuse_export
-from pabal.tables._writing.key_format import KeyFormat
 from pabal.tables._writing.topic_schemas import Registry, TopicSchemas
 
 CHUNK_ROWS = 16_384
@@ -51,6 +53,7 @@ class Chunk(NamedTuple):
     rest: RowRecords | None = None
     # For each record, None or the headers to put in place of the header TYPES; see `headers_with`.
     other_types: list[Headers | None] | None = None
+    partitions: list[int | None] | None = None  # Of the copied records that keep theirs.
 
     def headers_with(self, types: Headers | None) -> Headers:
         """Return the headers of a record that has this item in `other_types`."""
@@ -61,8 +64,8 @@ class Chunk(NamedTuple):
     def taken(self, most: int) -> Chunk:
         """Remove and return the next records of the `rest`."""
         assert self.rest is not None
-        values, keys, times, others = self.rest.take(most)
-        return Chunk(values, keys, times, self.headers, None, others)
+        values, keys, times, others, partitions = self.rest.take(most)
+        return Chunk(values, keys, times, self.headers, None, others, partitions)
 
     def uniform_parts(self) -> Iterator[Chunk]:
         """Yield the records in chunks that have no `other_types`."""
@@ -70,7 +73,11 @@ class Chunk(NamedTuple):
         for types, run in groupby(self.other_types or [None] * len(self.values)):
             part = slice(start, start := start + len(list(run)))
             keys, times = self.keys and self.keys[part], self.timestamps and self.timestamps[part]
-            yield Chunk(self.values[part], keys, times, self.headers_with(types))
+            headers, partitions = (
+                self.headers_with(types),
+                self.partitions and self.partitions[part],
+            )
+            yield Chunk(self.values[part], keys, times, headers, partitions=partitions)
 
 
 class Recipe:
@@ -98,8 +105,15 @@ class Recipe:
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
         self.key_serializer = self.key_serializer or self.schemas.serializer("key")
         self.value_serializer = self.value_serializer or self.schemas.serializer("value")
-        self.key_format: Callable[[], KeyFormat] = KeyFormat  # Looks up that of the topic.
-        self.spelling: Spelling | None = None  # See `follow`.
+        # These serializers leave keys as text or JSON, so the fast paths and the header stay.
+        spelling = BARE if self.key_serializer is key_bytes else self.key_serializer
+        self.spelling = spelling if isinstance(spelling, Spelling) else None
+        if self.spelling:
+            self.key_serializer = None
+        self.places = CopiedPlaces()
+        self.padded_fields: list[str] = []  # See `Intent`.
+        self._first_keys: dict[bytes, object] = {}  # As they were given, by their bytes.
+        self._has_nested_key = False
         self.has_numeric_times = False  # The time's field has had a number.
         self.key_fields: list[str] = []
         if key is not None and not callable(key):
@@ -123,13 +137,17 @@ class Recipe:
         """Whether a key, a time or a serializer depends on what the values contain."""
         return any(one is not None for one in (self.key, self.timestamp, self.value_serializer))
 
-    def check_fields(self, names: Iterable[str]) -> None:
+    def check_fields(self, names: Collection[str], *, are_flat: bool = False) -> None:
         """Raise a `ValueError` unless the fields for the key and the timestamp are among these."""
         for name in (*self.key_fields, self.timestamp):
             if name is not None and name not in names:
-                known = ", ".join(map(str, names)) or "none"
                 use = "timestamp" if name == self.timestamp else "key"
-                hint = f"; keys=[{name!r}, ...] takes the keys themselves" * (use == "key")
+                if use == "key" and not are_flat and column_of(name, names) in names:
+                    self._has_nested_key = True
+                    continue
+                known = ", ".join(map(str, names)) or "none"
+                hint = f"; keys=[{name!r}, ...] takes the keys themselves"
+                hint *= use == "key" and "." not in name
                 raise ValueError(
                     f"there is no field {name!r} for the {use} (fields: {known}){hint}"
                 )
@@ -139,27 +157,23 @@ class Recipe:
         if self.detects_exports:
             refuse_export(self.topic, names)
 
-    def follow(self, key_format: KeyFormat) -> None:
-        """Spell the keys as the topic's are, unless they have a serializer or other fields."""
-        spelling, fields = key_format.spelling, self.key_fields
-        if spelling and not self.key_serializer and (not fields or spelling.fits(fields)):
-            self.spelling = spelling
-            self.csv_keys = self.csv_keys and [
-                name for name in self.csv_keys if name not in key_format.padded_fields
-            ]
+    def note_padded(self, columns: Iterable[str]) -> None:
+        """Note the columns of a CSV file that stay text because of a key such as ``250.0``."""
+        if not self.key_serializer:
+            self.padded_fields = [name for name in columns if name in self.key_fields]
 
     def has_usual_keys(self, *examples: object) -> bool:
         """Return whether keys like these are just their `key_bytes`, which the core can write."""
-        return not self.key_serializer and all(
-            self.encode_key(key) == key_bytes(key) for key in examples
-        )
+        spelled = self.spelling or key_bytes
+        return not self.key_serializer and all(spelled(key) == key_bytes(key) for key in examples)
 
     def declared_key(self) -> Sequence[str]:
-        """Return the fields that the keys hold as text or JSON, in their order."""
-        spelling = self.spelling
-        if self.key_serializer or (spelling and spelling.form in ("quoted", "binary")):
+        """Return the columns that the keys hold as text or JSON, in their order."""
+        spelling = self.spelling or BARE
+        if self.key_serializer or self._has_nested_key or spelling.form in ("quoted", "binary"):
             return ()
-        return (self.key_fields and spelling and spelling.names) or self.key_fields
+        names = spelling.names or self.key_fields
+        return names if {*names} == {*self.key_fields} else ()
 
     def time_of(self, moment: object) -> int:
         """Return the `milliseconds` of a value of the time's field."""
@@ -178,7 +192,7 @@ class Recipe:
         """Return the key of a row. That of several fields is a JSON object."""
         if callable(self.key):
             return self.encode_key(self.key(row))
-        key = {name: row[name] for name in self.key_fields}
+        key = {name: field_in(row, name) for name in self.key_fields}
         return self.encode_key(key if len(key) > 1 else next(iter(key.values()), None))
 
     def key_among(self, row: object, fields: Mapping[str, Any]) -> bytes | None:
@@ -186,14 +200,24 @@ class Recipe:
         if callable(self.key):
             return self.encode_key(self.key(row))
         if len(names := self.key_fields) == 1:
-            return self.encode_key(as_data(fields[names[0]]))
-        return self.key_of({name: as_data(fields[name]) for name in names})
+            return self.encode_key(as_data(field_in(fields, names[0])))
+        return self.key_of({name: as_data(field_in(fields, name)) for name in names})
 
     def encode_key(self, key: object) -> bytes | None:
         """Return the bytes of a key."""
         if self.key_serializer and key is not None:
             return serialized(self.key_serializer, key, self.topic, "key")
-        return self.spelling.bytes_of(key) if self.spelling else key_bytes(key)
+        if self.spelling:
+            return self.spelling(key)
+        data = key_bytes(key)
+        if data and len(self._first_keys) < EXAMPLE_COUNT:
+            self._first_keys[data] = key
+        return data
+
+    def unsettled_keys(self, keys: Sequence[bytes | None]) -> dict[bytes, object]:
+        """Return the first of these keys as they were given; none if they have a serializer."""
+        is_settled = self.key_serializer or self.spelling
+        return {} if is_settled else given_keys(keys, self.key_fields, self._first_keys)
 
 
 def milliseconds(moment: object) -> int:
@@ -211,15 +235,17 @@ def chunks_of_values(
     """Yield the records for dicts, plain values and records, with the ``declared`` types if any."""
     records = _row_records(values, recipe)
     while (headers := records.begin_run(CHUNK_ROWS)) is not None:
-        contents, keys, times, others = records.take(CHUNK_ROWS)
-        yield Chunk(contents, keys, times, declared or headers, None, None if declared else others)
+        contents, keys, times, others, partitions = records.take(CHUNK_ROWS)
+        others = None if declared else others
+        yield Chunk(contents, keys, times, declared or headers, None, others, partitions)
 
 
 def chunks_of_stream(values: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
     """Yield the same without reading ahead: each chunk has one record, and the `Chunk.rest`."""
     records = _row_records(values, recipe)
     while (headers := records.begin_run(CHUNK_ROWS)) is not None:
-        yield Chunk(*records.take(1)[:3], headers, records)
+        contents, keys, times, _, partitions = records.take(1)
+        yield Chunk(contents, keys, times, headers, records, None, partitions)
 
 
 def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
@@ -258,22 +284,23 @@ def _refuse(recipe: Recipe, index: int, error: BaseException) -> None:
 
 def _record(
     recipe: Recipe, index: int, item: object, content: object, json: bytes | None
-) -> tuple[bytes | None, bytes | None, int, Headers]:
-    """Return the value, the key, the time or -1, and the headers of a row's record.
+) -> tuple[bytes | None, bytes | None, int, int, Headers]:
+    """Return the value, the key, the time or -1, the partition and the headers of a row's record.
 
     If the core has read the row's fields, they are the ``content``, and ``json`` is their text.
     """
     try:
-        key, moment = None, -1
+        key, moment, partition = None, -1, NO_PARTITION
         own: Headers = []
         kept: dict[Part, bytes | None] = {}
         if is_record := isinstance(item, _COPIED):
             kept, own = kept_parts(item, recipe.schemas, recipe.source_registry)
             if recipe.key is None:
-                key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
+                key = kept["key"] if "key" in kept else _copied_key(recipe, item)
+            partition = recipe.places.partition_of(item, key)
             moment, item, content = item.timestamp, item.value, item.value
             if type(item) is bytes and not recipe.reads_values:
-                return kept.get("value", item), key, moment, own
+                return kept.get("value", item), key, moment, partition, own
         elif json is None:
             content = item
         # A serializer gets the row itself, so only the fields of the key and the time are read.
@@ -289,19 +316,27 @@ def _record(
         if recipe.timestamp is not None:
             moment = recipe.time_of(as_data(data[recipe.timestamp]))
         if "value" in kept:
-            return kept["value"], key, moment, own
+            return kept["value"], key, moment, partition, own
         if recipe.value_serializer and item is not None:
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
-            return value, key, moment, copied_headers(own, data) if own else ()
+            return value, key, moment, partition, copied_headers(own, data) if own else ()
         if data is None and content is not None and as_data(content, keeps_nan=True) is not None:
             raise ValueError(
                 "NaN would be a tombstone, which deletes its key: pass None for that, or leave "
                 "the value out"
             )
         value, headers = encoded(data) if json is None else (json, types_header(data))
-        return value, key, moment, copied_headers(own, data, headers)
+        return value, key, moment, partition, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
         raise refusal(recipe, index, error) from error
+
+
+def _copied_key(recipe: Recipe, record: Row | Record) -> bytes | None:
+    """The keys of a whole topic are bytes only because they need no decoding, not by choice."""
+    is_undecoded = recipe.places.source and not isinstance(record, Row)
+    return (
+        record.key if is_undecoded and not recipe.key_serializer else recipe.encode_key(record.key)
+    )
 
 
 def _key_and_time(

@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from pabal._client.serializing.key_bytes import key_bytes
+from pabal._keys.fields import selected
 from pabal._rows.arrow_types import column_type, pa
 from pabal._rows.column_types import TEXT
 from pabal.tables._core_columns import write_json
@@ -15,7 +16,7 @@ from pabal.tables._writing.chunks import Recipe
 def key_column(batch: Any, recipe: Recipe) -> Any:
     """Return the key of each row of a record batch, as an array of ``large_binary``."""
     if recipe.key_fields:
-        batch = batch.select(list(dict.fromkeys(recipe.key_fields)))
+        batch = selected(batch, list(dict.fromkeys(recipe.key_fields)))
     if recipe.key_fields and not recipe.key_serializer:
         columns = dict(zip(batch.schema.names, map(_plain, batch.columns), strict=True))
         types = {name: column_type(column) for name, column in columns.items()}

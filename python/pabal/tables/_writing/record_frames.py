@@ -33,8 +33,6 @@ def without_metadata(batch: Any, recipe: Recipe) -> tuple[Any, Recipe]:
             f"the row with the key {batch[key].filter(is_empty)[0]} has only nulls, and may be a "
             "tombstone: copy records with write(topic.read()), or read them with metadata=False"
         )
-    if recipe.key is None and recipe.key_serializer is None:
-        recipe.follow(recipe.key_format())  # The frame's keys may have been deserialized.
     own = copy(recipe)
     own.timestamp = recipe.timestamp or time
     if recipe.key is None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 
 from pabal._base.notices import warn
-from pabal.errors import TopicAuthorizationFailedError
+from pabal.errors import PabalError, TopicAuthorizationFailedError
+from pabal.tables._source import Source
 
 _ALL = range(2**63 - 1)
 # Dates since the year 2000 in other units. As milliseconds, they are before March 1970, or after
@@ -32,6 +34,9 @@ class TimeCheck:
         The brokers' time, in milliseconds since 1970.
     way_out : str
         The argument that turns the check off.
+    sources : collection of Source
+        The topics from which the records so far were copied. Brokers delete whole segments, so a
+        topic has records that are older than its retention. A copy that retains as long gets them.
 
     Examples
     --------
@@ -41,7 +46,15 @@ class TimeCheck:
     ValueError: the time 1800000000 looks like seconds since 1970, ...
     """
 
-    def __init__(self, topic: str, config: Mapping[str, str], now: int, way_out: str) -> None:
+    def __init__(
+        self,
+        topic: str,
+        config: Mapping[str, str],
+        now: int,
+        way_out: str,
+        sources: Collection[Source] = (),
+    ) -> None:
+        self._sources = sources
         self._topic = topic
         self._config = config
         self._now = now
@@ -58,6 +71,8 @@ class TimeCheck:
             self._earliest = self._earliest_kept()
             if time < _SMALL:
                 del self._units["seconds"]
+        if time < self._earliest and self._retains_like_sources(self._now - self._earliest):
+            self._earliest = 0
         start, stop = self._earliest, _ALL.stop
         for unit, span in self._units.items() if is_number else ():
             if time in span:
@@ -91,6 +106,18 @@ class TimeCheck:
             name = self._topic
             warn(f"{name} replaces the timestamps, since message.timestamp.type is LogAppendTime")
             return 0
-        retention = int(settings.get("retention.ms", -1))
-        expires = retention >= 0 and "delete" in settings.get("cleanup.policy", "")
-        return max(0, self._now - retention) if expires else 0
+        retention = _retention(settings)
+        return 0 if retention is None else max(0, self._now - retention)
+
+    def _retains_like_sources(self, retention: int) -> bool:
+        # A source may be deleted, hide its settings, or be in a cluster that is closed.
+        with suppress(PabalError, TimeoutError, RuntimeError):
+            theirs = [_retention(dict(source.config.items())) for source in self._sources]
+            return bool(theirs) and all(one is not None and one <= retention for one in theirs)
+        return False
+
+
+def _retention(settings: Mapping[str, str]) -> int | None:
+    """Return after how many milliseconds a topic deletes records; None if it never does."""
+    retention = int(settings.get("retention.ms", -1))
+    return retention if retention >= 0 and "delete" in settings.get("cleanup.policy", "") else None

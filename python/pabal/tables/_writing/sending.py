@@ -110,7 +110,9 @@ class Sender:
         values, complete = list(chunk.values), partial(self._all_headers, chunk)
         keys = None if chunk.keys is None else list(chunk.keys)
         times = None if chunk.timestamps is None else list(chunk.timestamps)
-        places = partitions_of(self._producer, self._topic, keys, values, self._partition)
+        places = chunk.partitions or partitions_of(
+            self._producer, self._topic, keys, values, self._partition
+        )
         with traced(self._producer, self._topic, len(values), complete(None)) as headers:
             lists = values, keys, places, times, headers, chunk.other_types
             core_of(self._producer).send_chunk(self._topic, *lists, complete, delivery)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import itertools
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
+from collections.abc import Iterable, Iterator, Mapping, Sized
 from datetime import date
 from functools import lru_cache
 from pathlib import Path
@@ -26,7 +26,6 @@ from pabal.tables._writing.chunks import (
     chunks_of_values,
     milliseconds,
 )
-from pabal.tables._writing.key_format import KeyFormat
 
 
 def chunks_of(
@@ -122,10 +121,9 @@ def with_time(chunks: Iterable[Chunk], time: date) -> Iterator[Chunk]:
 
 def naming_key(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:
     """Yield records that have new keys, with a header that says which fields these hold."""
-    fields = recipe.declared_key()
-    named = Layout(key=dict.fromkeys(fields, NULL)).headers()
     outdated = (KEY, KEY_COLUMNS, SCHEMA_IDS["key"])
     for chunk in chunks:
+        named = Layout(key=dict.fromkeys(recipe.declared_key(), NULL)).headers()
         kept = [header for header in chunk.headers if header[0] not in outdated]
         yield chunk._replace(headers=[*kept, *named])
 
@@ -158,21 +156,9 @@ def _turns(_name: str, _topic_id: str) -> Iterator[int]:
     return itertools.count()
 
 
-def following_hash(
-    settings: Mapping[str, Any],
-    chunks: Iterable[Chunk],
-    key_format: Callable[[], KeyFormat],
-    *,
-    has_keys: bool,
-) -> tuple[Mapping[str, Any], Iterable[Chunk]]:
-    """Return settings with the topic's partitioner if the records have keys, and the same chunks.
-
-    Without ``has_keys``, the first chunk tells: records that were read bring their own.
-    """
-    first = [] if has_keys else list(itertools.islice(chunks := iter(chunks), 1))
-    if has_keys or any(key for chunk in first for key in chunk.keys or ()):
-        settings = {"partitioner": key_format().partitioner, **settings}
-    return settings, itertools.chain(first, chunks)
+def chooses_partitioner(settings: Mapping[str, Any]) -> bool:
+    """Return whether a producer's settings say how its records are placed."""
+    return settings.get("partitioner") is not None or bool(settings.get("partitioner_ignore_keys"))
 
 
 def lingering(settings: Mapping[str, Any], data: object) -> Mapping[str, Any]:

@@ -319,15 +319,13 @@ SPELLINGS = {
 
 
 @pytest.mark.parametrize("spelling", SPELLINGS)
-def test_new_sources_and_programs_follow_the_keys_as_write_does(
-    cluster, worker, tmp_path, spelling
-):
+def test_new_sources_and_programs_follow_the_keys(cluster, worker, tmp_path, spelling):
     names, spelled = SPELLINGS[spelling]
     numbers = Random(SEED).sample(range(10**6), 12)
     keys = [dict(zip(names, (number, f"s{number % 3}"), strict=False)) for number in numbers]
     trial = Trial(cluster, worker, tmp_path, keys)
     trial.topic.write([{}] * len(keys), keys=list(map(spelled, keys)))
-    for writer in ("csv_source", "json_source", "dicts"):
+    for writer in ("csv_source", "json_source"):
         trial.fill(writer, keys)
     (rows := cluster.create_topic(next(NAMES))).write(keys)
     program = cluster.streams(rows.name, application_server="off")
@@ -336,7 +334,7 @@ def test_new_sources_and_programs_follow_the_keys_as_write_does(
     places = Counter((one.key, one.partition) for one in stored(cluster, trial.topic))
     assert (sorted(key for key, _ in places), {*places.values()}) == (
         sorted(map(spelled, keys)),
-        {5},
+        {4},
     )
 
 
@@ -361,6 +359,21 @@ def test_a_source_keeps_the_hash_that_its_topic_had(cluster, worker, tmp_path, p
     worker.delete(topic.name)
     places = Counter((one.key, one.partition) for one in stored(cluster, topic) if one.key != b"99")
     assert list(places.values()) == [2] * 60
+
+
+def test_a_source_whose_topic_has_two_spellings_needs_an_example(cluster, worker, tmp_path):
+    topic, path = cluster.create_topic(next(NAMES), partitions=1), tmp_path / "ids.csv"
+    topic.write([{}] * 4, keys=[b"1", b"2", b'{"id": 3}', b'{"id": 4}'])
+    path.write_text("id\n3\n")
+    worker.create(topic.name, CsvSource(path, topic.name, key=["id"]))
+    with pytest.raises(PabalError, match=r"several spellings.*key_like="):
+        worker.wait_until_caught_up(timeout=120)
+    worker.delete(topic.name)
+    source = CsvSource(path, topic.name, key=["id"], key_like='{"id": 1}', partitioner="sarama")
+    worker.create(f"{topic.name}-again", source)
+    worker.wait_until_caught_up(timeout=120)
+    worker.delete(f"{topic.name}-again")
+    assert topic.read().keys[4:] == ['{"id": 3}']
 
 
 @pytest.mark.parametrize(("first", "kept"), [([], b'{"id":%d}'), ([b"0"], b"%d")])

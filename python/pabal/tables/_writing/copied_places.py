@@ -1,0 +1,69 @@
+"""Decides which copied records keep their partitions, and notes where the others were."""
+
+from pabal._client.serializing.key_bytes import key_bytes
+from pabal._client.settings import PartitionerName
+from pabal._keys.placement import Place, explain
+from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.records import Record
+from pabal.tables._reading.decoding import Original
+from pabal.tables._row import Row
+from pabal.tables._source import Source
+
+NO_PARTITION = -1
+_MOST_NOTED = 1000
+
+
+class CopiedPlaces:
+    """The copied records of one write.
+
+    A record keeps its partition if its key is unchanged, and both topics have equally many.
+    Without a ``target``, an argument places all records.
+
+    Attributes
+    ----------
+    source : Source or None
+        That of undecoded records, if a whole topic is copied. Rows know their own.
+    sources : set of Source
+        Those of all records so far.
+    kept : list
+        The first keys that keep their partitions in another topic than their own.
+    """
+
+    def __init__(self, target: TopicDescription | None = None) -> None:
+        self.source: Source | None = None
+        self.sources: set[Source] = set()
+        self.kept: list[Place] = []
+        self._moved: list[Place] = []
+        self._target_id = target.id if target else ""
+        self._count = len(target.partitions) if target else 0
+
+    def partition_of(self, record: Row | Record, key: bytes | None) -> int:
+        """Return the partition of a record that gets this key, or `NO_PARTITION`."""
+        is_row = isinstance(record, Row)
+        source = getattr(record, "_source", None) if is_row else self.source
+        if source:
+            self.sources.add(source)
+        if self._count < 2 or not (source or is_row) or key != _stored_key(record):
+            return NO_PARTITION
+        if source and source.partition_count == self._count:
+            if key and len(self.kept) < _MOST_NOTED and source.topic_id != self._target_id:
+                self.kept.append((key, record.partition))
+            return record.partition
+        if key and len(self._moved) < _MOST_NOTED:
+            self._moved.append((key, record.partition))
+        return NO_PARTITION
+
+    def foreign_partitioner(self) -> PartitionerName | None:
+        """Return another client's partitioner, if it has clearly placed the records that move."""
+        counts = [source.partition_count for source in self.sources] or [self._count]
+        count = max(*counts, *(partition + 1 for _, partition in self._moved), 1)
+        found = explain(sorted(set(self._moved)), count).prevailing
+        return None if found == "java" else found
+
+
+def _stored_key(record: Row | Record) -> bytes | None:
+    if not isinstance(record, Row):
+        return record.key
+    if original := Original.of(record):
+        return original.key
+    return key_bytes(getattr(record, "_read_key", record.key))
