@@ -54,8 +54,7 @@ def test_all_ways_agree(pabal_topic: pabal.Topic, kind: str, key: Any) -> None:
         assert explore.spread(given, COUNT, **HASH).counts == real
     for data in (frame, pandas, rows):
         assert explore.advise(data, [key], rate=1, partitions=COUNT, **HASH).option().counts == real
-    first = keys[0] if key == "a" else tuple(keys[0].values())
-    assert pabal_topic.partition_for(first, **HASH) == records[0].partition
+    assert pabal_topic.partition_for(keys[0], **HASH) == records[0].partition
     assert explore.partition_for(keys[0], COUNT, **HASH) == records[0].partition
 
 
@@ -85,7 +84,7 @@ def test_counts_and_times_of_other_libraries() -> None:
 
 
 def test_a_tuple_without_names_is_refused_for_a_topic(pabal_topic: pabal.Topic) -> None:
-    with pytest.raises(ValueError, match="names of the columns"):
+    with pytest.raises(ValueError, match="does not name its fields"):
         pabal_topic.partition_for(("x", 1))
     assert explore.partition_for(("x", 1), COUNT) == pabal_topic.partition_for(["x", 1])
 

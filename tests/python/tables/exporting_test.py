@@ -128,7 +128,11 @@ def test_a_topics_frame_can_get_other_keys_and_times(topic, wide):
 @pytest.mark.parametrize(("key", "spelling"), [(7, "long"), ("ann", "json"), ({"id": 7}, "json")])
 def test_a_topics_frame_is_written_back_with_the_same_keys(topic, key, spelling):
     topic.write([{"cups": 2}], keys=[key], key_serializer=spelling)
-    topic.write(topic.to_polars(key_deserializer=spelling).with_columns(cups=3))
+    frame = topic.to_polars(key_deserializer=spelling).with_columns(cups=3)
+    if not isinstance(key, dict):
+        with pytest.raises(ValueError, match="key_serializer="):
+            topic.write(frame)
+    topic.write(frame, key_serializer=spelling)
     old, new = topic.read(key_deserializer="bytes").keys
     assert new == old
 
