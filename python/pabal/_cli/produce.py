@@ -104,7 +104,10 @@ def add_options(parser: CommandParser) -> None:
         "--totals", choices=["skip", "keep"], help="csv: what to do with a row such as Total,45"
     )
     parser.add_argument(
-        "--key", metavar="NAME,...", help="the fields of JSON lines, or CSV columns, with the key; a nested field is e.g. data.id"
+        "--key",
+        metavar="NAME,...",
+        help="the fields of JSON lines, or CSV columns, with the key; "
+        "a nested field is e.g. data.id",
     )
     parser.add_argument(
         "--key-like", metavar="EXAMPLE", help='spell the keys like this one, e.g. {"id":1}'

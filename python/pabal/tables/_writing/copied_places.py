@@ -43,7 +43,9 @@ class CopiedPlaces:
         source = getattr(record, "_source", None) if is_row else self.source
         if source:
             self.sources.add(source)
-        if self._count < 2 or not (source or is_row) or key != _stored_key(record):
+        if self._count < 2 or not (source or is_row):
+            return NO_PARTITION
+        if not (_had_key(record, key) if isinstance(record, Row) else key == record.key):
             return NO_PARTITION
         if source and source.partition_count == self._count:
             if key and len(self.kept) < _MOST_NOTED and source.topic_id != self._target_id:
@@ -61,9 +63,10 @@ class CopiedPlaces:
         return None if found == "java" else found
 
 
-def _stored_key(record: Row | Record) -> bytes | None:
-    if not isinstance(record, Row):
-        return record.key
-    if original := Original.of(record):
-        return original.key
-    return key_bytes(getattr(record, "_read_key", record.key))
+def _had_key(row: Row, key: bytes | None) -> bool:
+    """Return whether the record of a row has these bytes as its key."""
+    read_key = getattr(row, "_read_key", row.key)
+    if type(read_key) is str and key == read_key.encode():
+        return True  # The usual case, which spares the slow search for an original.
+    original = Original.of(row)
+    return key == (original.key if original else key_bytes(read_key))
