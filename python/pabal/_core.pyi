@@ -602,7 +602,7 @@ class Producer:
         topic: str,
         values: list[Any],
         keys: list[Any] | None,
-        partition: int | list[int] | None,
+        partition: int | list[int] | list[int | None] | None,
         timestamps: list[int] | None,
         headers: object,
         other_headers: list[Any] | None,

@@ -206,7 +206,9 @@ class Flow(Generic[T]):
             serializer = serializer_of(serializer, "value_serializer")
         if isinstance(key_serializer, str):
             key_serializer = serializer_of(key_serializer, "key_serializer")
-        placing = {} if partitioner is None else {"partitioner": key_partitioner(partitioner)}
+        placing: dict[str, Any] = {}
+        if partitioner is not None:
+            placing["partitioner"] = key_partitioner(partitioner)
         node = self._node if key_serializer is None else self._node.with_joined_key()
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
@@ -230,8 +232,7 @@ class Flow(Generic[T]):
             writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
             options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
             options["detailed_types"] = detailed_types(node.step)
-            options |= placing
-            return node.then("sink", label, name=None, call=writes, rows=None, **options)
+            return node.then("sink", label, name=None, call=writes, rows=None, **options, **placing)
 
         node.ending(sink)
         return None
