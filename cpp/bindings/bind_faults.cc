@@ -6,6 +6,7 @@
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/fault_file.h"
+#include "embedded/traffic_reader.h"
 
 namespace py = pybind11;
 
@@ -128,6 +129,58 @@ py::tuple facts_since(const FaultFile& file, std::uint64_t start) {
     return py::make_tuple(listed, facts.is_complete, facts.next);
 }
 
+// Returns each step as its kind, its time on the steady clock, and the fields of that kind.
+py::list take_traffic(embedded::TrafficReader& reader) {
+    using enum broker::Traffic::Kind;
+    std::vector<broker::Traffic> steps;
+    {
+        const Released released;
+        steps = reader.take();
+    }
+    py::list listed;
+    for (const broker::Traffic& step : steps) {
+        const auto add = [&](const char* kind, const auto&... fields) {
+            listed.append(py::make_tuple(kind, seconds_of(step.time - Instant()), fields...));
+        };
+        const auto connection = [&] {
+            return py::make_tuple(step.broker, step.broker_process, step.connection);
+        };
+        const auto sender = [&] {
+            return py::make_tuple(connection(), step.process, step.client_id);
+        };
+        const auto place = [&] { return py::make_tuple(step.topic, step.records.partition); };
+        const auto& [_, epoch, begin, end, bound, first_stamp, last_stamp] = step.records;
+        const double last_time = seconds_of(step.last_time - Instant());
+        switch (step.kind) {
+            case led: add("led", place(), epoch, bound, end); break;
+            case written:
+                add("written", last_time, place(), epoch, bound, begin, end,
+                    first_stamp.milliseconds, last_stamp.milliseconds);
+                break;
+            case acknowledged: add("acknowledged", place(), epoch, begin, end); break;
+            case fetched: add("fetched", last_time, sender(), place(), begin, end, bound); break;
+            case committed:
+                add("committed", sender(), step.group, step.member, step.transactional_id, place(),
+                    end);
+                break;
+            case transaction_committed:
+            case transaction_aborted:
+                add("transaction_ended", step.transactional_id, step.kind == transaction_committed);
+                break;
+            case heard: add("heard", sender(), step.group, step.member); break;
+            case left: add("left", step.group, step.member); break;
+            case assigned:
+            case holds:
+                add(step.kind == holds ? "holds" : "assigned", sender(), step.group, step.member,
+                    step.topics, step.partitions);
+                break;
+            case hung_up:
+            case disconnected: add("closed", connection(), step.kind == hung_up); break;
+        }
+    }
+    return listed;
+}
+
 }  // namespace
 
 void bind_faults(py::module_& module) {
@@ -153,6 +206,10 @@ void bind_faults(py::module_& module) {
         .def("identify_processes", &FaultFile::identify_processes)
         .def("set_listener", &FaultFile::set_listener)
         .def("forget_connections", &FaultFile::forget_connections);
+    py::class_<embedded::TrafficReader>(module, "TrafficReader")
+        .def(py::init<std::shared_ptr<FaultFile>>())
+        .def("take", &take_traffic)
+        .def("is_complete", &embedded::TrafficReader::is_complete);
 }
 
 }  // namespace pabal::bindings

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "broker/access.h"
+#include "broker/faults/traffic_meter.h"
 #include "broker/fetch_sessions.h"
 #include "broker/routing.h"
 #include "broker/share_sessions.h"
@@ -204,6 +205,8 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
         co_await changed_.wait(&shared_.context->clock, due);
     }
     given_up_ = true;
+    if (const auto meter = TrafficMeter::of(*shared_.context))
+        meter->note_end_of_connection(peer_, !closing_ && !input_ended_);
     // With acks=0, a client may reset the connection right after its last Produce.
     start_work();
     while (is_appending() && !closing_) {

@@ -32,6 +32,12 @@ auto fields_of(SameStruct<broker::ClientFact> auto& fact) {
                     fact.topics, fact.pattern, fact.time, fact.process, fact.client_id);
 }
 
+auto fields_of(SameStruct<broker::Traffic> auto& step) {
+    return std::tie(step.kind, step.time, step.topic, step.records, step.broker,
+                    step.broker_process, step.connection, step.process, step.client_id, step.group,
+                    step.member, step.transactional_id, step.topics, step.partitions);
+}
+
 // Passes the bytes of `value` to `take`. A string or vector has its size before its elements.
 template <class Value, class Take>
 void put_value(const Value& value, const Take& take) {
@@ -125,6 +131,18 @@ void encode_fact(const broker::ClientFact& fact, void* into) {
 
 broker::ClientFact decode_fact(ByteView bytes) {
     return value_of<broker::ClientFact>(bytes);
+}
+
+std::size_t encoded_size(const broker::Traffic& step) {
+    return size_of_value(step);
+}
+
+void encode_traffic(const broker::Traffic& step, void* into) {
+    write_value(step, into);
+}
+
+broker::Traffic decode_traffic(ByteView bytes) {
+    return value_of<broker::Traffic>(bytes);
 }
 
 }  // namespace pabal::embedded

@@ -1,5 +1,5 @@
-// The bytes of faults, logged requests and facts in a FaultFile. The file ends with its cluster, so
-// the format has no versions.
+// The bytes of faults, logged requests, facts and traffic in a FaultFile. The file ends with its
+// cluster, so the format has no versions.
 #pragma once
 
 #include <cstddef>
@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "broker/faults/fault.h"
 #include "broker/faults/logged_request.h"
+#include "broker/faults/traffic.h"
 
 namespace pabal::embedded {
 
@@ -22,5 +23,9 @@ broker::LoggedRequest decode_request(ByteView bytes);
 std::size_t encoded_size(const broker::ClientFact& fact);
 void encode_fact(const broker::ClientFact& fact, void* into);
 broker::ClientFact decode_fact(ByteView bytes);
+
+std::size_t encoded_size(const broker::Traffic& step);
+void encode_traffic(const broker::Traffic& step, void* into);
+broker::Traffic decode_traffic(ByteView bytes);
 
 }  // namespace pabal::embedded

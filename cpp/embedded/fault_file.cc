@@ -22,7 +22,7 @@ namespace {
 
 using broker::Fault;
 
-constexpr std::uint64_t file_format = 0x3274'6c75'6166'6270;  // "pbfault2"
+constexpr std::uint64_t file_format = 0x3374'6c75'6166'6270;  // "pbfault3"
 constexpr std::size_t table_bytes = 256 << 10;
 constexpr std::size_t counts_size = 8192;
 
@@ -55,12 +55,14 @@ struct FaultFile::Content {
     std::atomic<std::uint64_t> version;
     Mark log_start;
     std::atomic<std::int32_t> test_process;  // 0 until it asks for the processes of clients.
+    std::atomic<std::int32_t> meter_count;
     Table tables[2];
     Counts counts[counts_size];
     // By port: 0 for none, node + 1 for a listener, and its negative for a connection.
     std::atomic<std::int64_t> ports[1 << 16];
     SharedRing requests;
     SharedRing facts;
+    SharedRing traffic;
 };
 
 Result<std::shared_ptr<FaultFile>> FaultFile::open(const std::string& path) {
@@ -87,6 +89,8 @@ Result<std::shared_ptr<FaultFile>> FaultFile::map(int descriptor, const std::str
     if (file->content_->format != file_format) return unusable(name, other_content);
     return file;
 }
+
+FaultFile::FaultFile(Content* content) : content_(content), process_(getpid()) {}
 
 FaultFile::~FaultFile() {
     munmap(content_, sizeof(Content));
@@ -242,6 +246,37 @@ broker::ClientProcess FaultFile::process_at(std::uint16_t port) const {
     };
     const std::int32_t id = os::socket_owner(is_wanted, content_->test_process);
     return {id, id == 0 ? 0 : std::max(getpgid(id), 0)};
+}
+
+// --- traffic
+
+void FaultFile::add_meters(std::int32_t count) {
+    // A forked child leaves the timelines of its parent alone.
+    if (getpid() == process_) content_->meter_count += count;
+}
+
+bool FaultFile::is_metered() const {
+    return content_->meter_count.load(std::memory_order_relaxed) > 0;
+}
+
+void FaultFile::log(broker::Traffic step) {
+    step.time = os::Shard::steady_now();
+    step.broker_process = process_;
+    content_->traffic.append(encoded_size(step), [&](void* into) { encode_traffic(step, into); });
+}
+
+FaultFile::TrafficSince FaultFile::traffic_since(std::uint64_t position) const {
+    TrafficSince found;
+    const auto reading = content_->traffic.read(position, [&](std::uint64_t at, ByteView bytes) {
+        found.by_position.emplace_back(at, decode_traffic(bytes));
+    });
+    found.is_complete = reading.is_complete;
+    found.next = reading.next;
+    return found;
+}
+
+FaultFile::Mark FaultFile::traffic_end() const {
+    return {content_->traffic.end(), os::Shard::steady_now()};
 }
 
 // --- ports

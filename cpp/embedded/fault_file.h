@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/exported.h"
@@ -83,6 +84,19 @@ public:
     bool identifies_processes() const override;
     broker::ClientProcess process_at(std::uint16_t port) const override;
 
+    // --- the traffic, in a log of its own; see TrafficReader
+
+    void add_meters(std::int32_t count);
+    bool is_metered() const override;
+    void log(broker::Traffic step) override;
+    struct TrafficSince {
+        std::vector<std::pair<std::uint64_t, broker::Traffic>> by_position;
+        bool is_complete = true;
+        std::uint64_t next = 0;  // As in Facts.
+    };
+    TrafficSince traffic_since(std::uint64_t position) const;
+    Mark traffic_end() const;
+
     // --- the ports of the nodes, by which they recognize each other's connections
 
     static constexpr std::int32_t no_node = -1;
@@ -94,10 +108,11 @@ public:
 
 private:
     struct Content;
-    explicit FaultFile(Content* content) : content_(content) {}
+    explicit FaultFile(Content* content);
     bool write(const std::vector<broker::Fault>& faults);
 
     Content* content_;
+    std::int32_t process_;  // That which has mapped the file.
     std::mutex writing_;
 };
 

@@ -1,6 +1,7 @@
 #include "node/broker_shard.h"
 
 #include "broker/client_quotas.h"
+#include "broker/faults/traffic_meter.h"
 #include "broker/producer_ids.h"
 #include "broker/topic_creation.h"
 #include "controller/placement.h"
@@ -131,6 +132,7 @@ void BrokerShard::apply(const std::shared_ptr<const metadata::ClusterDelta>& del
     groups->apply(*delta, image);
     transactions->apply(image);
     shares->apply(*delta, image);
+    if (const auto meter = broker::TrafficMeter::of(*context)) meter->note_leaders(*delta);
     // Debts end with the last quota, so that a test which sets one does not inherit another's.
     if (context->quotas && image->quotas().empty() && context->applied_image &&
         !context->applied_image->quotas().empty() && context->takes_shortcuts())

@@ -139,7 +139,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(StepPermit|StepPermit.__init__|WatchedList)\n"
         "pabal._core.(LoopWatch|LoopWatch.__init__)\n"
         "pabal._core.(FaultFile|KeyComparison|RecordExamples|RecordUnwrapper)\n"
-        "pabal._core.(AcquiredJob|ShareConsumer)\n"
+        "pabal._core.(AcquiredJob|ShareConsumer|TrafficReader)\n"
         "pabal._core.(ProtobufReader|RowIterator|RowRecords)\n"
         "pabal._core.RecordMetadata\\..*\n"
     )

@@ -7,6 +7,7 @@
 #include "broker/faults/fact_finder.h"
 #include "broker/faults/logged_request.h"
 #include "broker/faults/short_fetch.h"
+#include "broker/faults/traffic_meter.h"
 #include "broker/fenced_producer.h"
 #include "broker/fetch_sessions.h"
 #include "broker/imitation.h"
@@ -106,6 +107,9 @@ io::Task<void> FaultHook::run_with_faults(Dispatch::Call* call) {
         logged.was_dropped = !arrived;
     }
 
+    const auto meter = TrafficMeter::of(*context_);
+    std::string member;
+    if (meter && !logged.was_dropped) member = meter->note_request(*request, *call->exchange);
     if (plan.ending && plan.ending->effect == FaultEffect::fail) fail(*plan.ending, call, &plan);
 
     Dispatch::Answer& answer = call->answer;
@@ -126,6 +130,7 @@ io::Task<void> FaultHook::run_with_faults(Dispatch::Call* call) {
     add_outcome(*context_, subjects, *call->exchange, &logged);
     if (logged.error == ErrorCode::none) logged.error = request->first_error;
     if (request->peer->application) facts.note_response(logged);
+    if (meter) meter->note_response(*request, *call->exchange, logged, member);
     if (request->peer->application || logged.effect != FaultEffect::none) shared_->log(logged);
 
     for (const auto& [fault, delay] : plan.delays) {

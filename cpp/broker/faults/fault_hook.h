@@ -26,6 +26,8 @@ public:
     // Both arguments outlive the hook.
     FaultHook(Context* context, SharedFaults* shared) : context_(context), shared_(shared) {}
 
+    SharedFaults* shared() const { return shared_; }
+
     io::Task<void> run(Dispatch::Call* call);
     // Logs a handled call that has a note.
     void log_produce(Dispatch::Call* call, Duration taken);

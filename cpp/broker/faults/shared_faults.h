@@ -1,7 +1,7 @@
 // What the brokers of a cluster share with the test that disturbs them: the table of faults, a
-// count for each, and logs of the requests of applications and of facts about them. A node has it
-// only if it was started with it. All functions may be called from any thread, and none of them
-// waits for another process.
+// count for each, and logs of the requests of applications, of facts about them and of traffic. A
+// node has it only if it was started with it. All functions may be called from any thread, and none
+// of them waits for another process.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 
 #include "broker/faults/fault.h"
 #include "broker/faults/logged_request.h"
+#include "broker/faults/traffic.h"
 
 namespace pabal::broker {
 
@@ -27,6 +28,10 @@ public:
     virtual void confirm(std::int32_t fault) = 0;
     virtual void log(const LoggedRequest& request) = 0;
     virtual void note(const ClientFact& fact) = 0;
+    // Returns whether a timeline is open, which reads the log of traffic.
+    virtual bool is_metered() const = 0;
+    // Sets the step's time and the broker's process.
+    virtual void log(Traffic step) = 0;
     // Returns whether a test has asked for the processes of clients.
     virtual bool identifies_processes() const = 0;
     // Returns the process that has connected from this port. Blocks, so no shard may call it.

@@ -24,6 +24,7 @@
 #include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
+#include "broker/faults/traffic_meter.h"
 #include "broker/imitation.h"
 #include "metadata/restores.h"
 #include "record/record_batch.h"
@@ -142,6 +143,7 @@ class Produce {
 public:
     Produce(Context* context, RequestContext* request, wire::ProduceRequest* message)
         : context_(context),
+          meter_(TrafficMeter::of(*context)),
           request_(request),
           message_(message),
           access_(context, request),
@@ -260,9 +262,11 @@ public:
             Produced& batch = part.item;
             const RequiredAcks needed = batch.has_gap() ? RequiredAcks::all : acks_;
             // The replica may have been removed and created again.
-            if (batch.appended_to.lock() == part.partition)
-                batch.waited = co_await part.partition->acknowledged(batch.end, batch.awaits_flush,
-                                                                     batch.reign, needed, deadline);
+            if (batch.appended_to.lock() != part.partition) continue;
+            batch.waited = co_await part.partition->acknowledged(batch.end, batch.awaits_flush,
+                                                                 batch.reign, needed, deadline);
+            if (meter_ && batch.waited == ErrorCode::none && !batch.has_gap())
+                note_acknowledged(*part.partition, batch);
         }
     }
 
@@ -402,6 +406,10 @@ private:
         } else if (batch.response->error_code == ErrorCode::none) {
             batch.end = outcome.end_offset;
             batch.waits = partition.must_wait(outcome, acks_);
+            if (meter_ && batch.records) {
+                meter_->note_written(partition, *batch.records, outcome.base_offset, batch.end);
+                if (!batch.waits) note_acknowledged(partition, batch);
+            }
         }
         if (!batch.waits) return;
         batch.appended_to = partition.weak_from_this();
@@ -409,7 +417,13 @@ private:
         batch.reign = outcome.reign;
     }
 
+    void note_acknowledged(const runtime::Partition& partition, const Produced& batch) const {
+        if (acks_ != RequiredAcks::none)
+            meter_->note_acknowledged(partition, batch.response->base_offset, batch.end);
+    }
+
     Context* context_;
+    std::optional<TrafficMeter> meter_;
     RequestContext* request_;
     wire::ProduceRequest* message_;
     Access access_;

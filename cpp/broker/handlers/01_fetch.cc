@@ -27,6 +27,7 @@
 #include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
+#include "broker/faults/traffic_meter.h"
 #include "broker/fetch_sessions.h"
 #include "io/gate.h"
 #include "runtime/partitions/partitions.h"
@@ -234,10 +235,18 @@ private:
         if (has_records) {
             session_->move_to_end(partition);
             request_->peer->affinity.used(partition->shard);
+            if (!is_follower()) note_fetched(*partition, outcome);
         } else if (!failed && !more && !FetchSession::has_changed(partition)) {
             session_->remove_pending(partition);
         }
         if (include) write(partition, &outcome, response);
+    }
+
+    void note_fetched(const FetchedPartition& fetched, const runtime::ReadOutcome& outcome) const {
+        const auto meter = TrafficMeter::of(*context_);
+        if (const auto* topic = meter ? topic_of(*context_, fetched) : nullptr)
+            meter->note_fetched(*request_, topic->name(), fetched.index, fetched.fetch_offset,
+                                outcome);
     }
 
     void count(const Found& found) {
