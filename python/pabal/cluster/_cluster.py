@@ -485,12 +485,13 @@ class Cluster(BaseCluster):
 
     # Observing
 
-    def timeline(self, *topics: TopicName, groups: Iterable[GroupName] | None = None) -> Timeline:
-        """Record what happens in a ``with`` block: to brokers, partitions, groups and producers.
+    def timeline(
+        self, *topics: TopicName, groups: Iterable[GroupName] | None = None, name: str = ""
+    ) -> Timeline:
+        """Record what happens in a ``with`` block, and measure what each group's users would feel.
 
-        ``print(timeline)`` shows it as text and ``timeline.plot()`` as a picture. The times are
-        those of the brokers' own logs, so even the shortest change is included, and nothing runs
-        beside the block.
+        ``print(timeline)`` shows it as text and ``timeline.plot()`` as a picture. Everything comes
+        from what the brokers see, so it works for any client, and includes the shortest change.
 
         Parameters
         ----------
@@ -498,6 +499,8 @@ class Cluster(BaseCluster):
             Only these topics. By default, all except for internal ones.
         groups : iterable of str, optional
             Only these groups. By default, all.
+        name : str, optional
+            Its heading, and its option in `pabal.cluster.timeline.compare`.
 
         Examples
         --------
@@ -511,8 +514,8 @@ class Cluster(BaseCluster):
         """
         self._backend.check_open()
         self._backend.timeline = Timeline(
-            lambda: self.brokers,
-            self.clock,
+            self._backend,
+            text(name, "name"),
             [text(topic, "a topic") for topic in topics],
             None if groups is None else [text(one, "a group") for one in items(groups, "groups")],
         )

@@ -12,6 +12,7 @@ __all__ = [
     "BrokerEvent",
     "Event",
     "GroupEvent",
+    "Mark",
     "PartitionEvent",
     "PartitionSpan",
 ]
@@ -81,6 +82,21 @@ class GroupEvent(NamedTuple):
 
 
 Event = BrokerEvent | PartitionEvent | GroupEvent
+
+
+class Mark(NamedTuple):
+    """A moment with a label: one of your own, a fault, or a change of an application or a player.
+
+    Attributes
+    ----------
+    seconds : float
+        When, since the beginning of the timeline.
+    text : str
+        What happened.
+    """
+
+    seconds: float
+    text: str
 
 
 class Acknowledgement(NamedTuple):

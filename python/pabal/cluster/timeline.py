@@ -1,25 +1,30 @@
-"""The timeline of a cluster: what happened to its brokers, partitions, groups and producers.
+"""The timeline of a cluster: what happened to its brokers and groups, and what users would feel.
 
 >>> with cluster.timeline() as timeline:
 ...     cluster.broker(0).kill()
 >>> [event.change for event in timeline.events if isinstance(event, BrokerEvent)]
 ['killed']
 
-``print(timeline)`` shows it as text, and ``timeline.plot()`` as a picture.
+``print(timeline)`` shows it as text, and ``timeline.plot()`` as a picture. `compare` puts
+several timelines side by side.
 """
 
 from __future__ import annotations
 
 import html
 import math
-from collections.abc import Callable, Collection, Iterator, Sequence
+import os
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
+from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Literal, Protocol, Self
 
 from pabal import _core
-from pabal._base.arguments import Connected
+from pabal._base.arguments import Connected, text
 from pabal._base.display import html_table
+from pabal._base.libraries import library
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal.cluster._broker import Broker
@@ -29,10 +34,15 @@ from pabal.cluster._events import (
     BrokerEvent,
     Event,
     GroupEvent,
+    Mark,
     PartitionEvent,
     PartitionSpan,
 )
+from pabal.cluster._timeline_comparison import Comparison
+from pabal.cluster._timeline_report import Report, label_of
 from pabal.cluster._timeline_text import described, lanes
+from pabal.cluster._traffic.figures import Figures, Measurement, Sample
+from pabal.cluster._traffic.recorder import Recorder, Site
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -41,33 +51,65 @@ if TYPE_CHECKING:
 __all__ = [
     "Acknowledgement",
     "BrokerEvent",
+    "Comparison",
+    "Figures",
     "GroupEvent",
+    "Mark",
     "PartitionEvent",
     "PartitionSpan",
+    "Sample",
     "Timeline",
+    "compare",
 ]
 
 _EVENTS_SHOWN = 60
 _DOWN = {"stopped", "killed", "paused"}
 _FENCINGS = {"fenced", "unfenced"}
+_MOST_ACKNOWLEDGEMENTS = 1_000_000
+_TIMINGS = {
+    "pabal": "The timing is pabal's. Kafka fails over and rebalances more slowly, and may rank "
+    "options differently: for its timing, start the cluster with like_kafka=True.",
+    "Kafka": "The timing of failovers and rebalances is Kafka's. The speed is that of pabal on "
+    "this machine.",
+}
+
+
+class _Cluster(Site, Protocol):
+    """What a timeline needs of its cluster's backend."""
+
+    clock: Clock
+    like_kafka: bool | str
+    marks: deque[tuple[float, str]]
+
+    @property
+    def brokers(self) -> Sequence[Broker]: ...
 
 
 class Timeline(Connected):
     """A record of what happened in a cluster during a ``with`` block; see `Cluster.timeline`.
 
-    Within the block it shows what has happened so far. `events`, `spans` and `acknowledgements` are
-    tuples of named tuples, which pandas turns into tables.
+    Within the block it shows what has happened so far. `figures`, `samples`, `events`, `marks`,
+    `spans` and `acknowledgements` are tuples of named tuples, which pandas turns into tables.
+
+    Attributes
+    ----------
+    name : str
+        Its heading. `compare` takes timelines with the same name for repeated runs.
     """
 
     def __init__(
         self,
-        brokers: Callable[[], Sequence[Broker]],
-        clock: Clock,
+        cluster: _Cluster,
+        name: str,
         topics: Collection[str],
         groups: Collection[str] | None,
     ) -> None:
-        self._brokers = brokers
-        self._clock = clock
+        self.name = name
+        self._cluster = cluster
+        self._clock = clock = cluster.clock
+        self._recorder: Recorder | None = None
+        self._measurement = Measurement()
+        self._marks: list[Mark] = []
         self._topics = frozenset(topics)
         self._groups = None if groups is None else frozenset(groups)
         self._deliveries: _core.DeliveryLog | None = None
@@ -88,6 +130,56 @@ class Timeline(Connected):
     def duration(self) -> float:
         """The seconds from the beginning to the end of the block, or until now."""
         return (self._end or since_1970()) - self._begin
+
+    @property
+    def timing(self) -> Literal["pabal", "Kafka"]:
+        """Whose failovers and rebalances it shows: Kafka's if the cluster is ``like_kafka``."""
+        return "Kafka" if self._cluster.like_kafka else "pabal"
+
+    @property
+    def figures(self) -> tuple[Figures, ...]:
+        """Backlog, delays, time without a reader, repeats and losses, for each topic and group.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> with cluster.timeline() as timeline:
+        ...     _ = orders.write(["tea", "coffee"])
+        >>> [(row.topic, row.written, row.lost) for row in timeline.figures]
+        [('orders', 2, 0)]
+        """
+        return self._measured().figures
+
+    @property
+    def samples(self) -> tuple[Sample, ...]:
+        """The course of the `figures` over time."""
+        return self._measured().samples
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """Sentences that qualify the figures. The last one names the `timing`."""
+        return (*self._measured().notes, _TIMINGS[self.timing])
+
+    @property
+    def marks(self) -> tuple[Mark, ...]:
+        """Those of `mark`, the injected faults, and the changes of applications and players."""
+        logged = [*self._cluster.marks.copy(), *self._cluster.fault_table.history.copy()]
+        found = [Mark(at - self._begin, label) for at, label in logged if at >= self._begin]
+        return tuple(sorted([*self._marks, *(found if self._events is None else ())]))
+
+    def mark(self, label: str) -> None:
+        """Label this moment, in the text and in the picture.
+
+        Examples
+        --------
+        >>> with cluster.timeline() as timeline:
+        ...     timeline.mark("the sale begins")
+        >>> timeline.marks[0].text
+        'the sale begins'
+        """
+        if self._events is not None:
+            raise RuntimeError("the timeline has ended: call mark() within its with block")
+        self._marks.append(Mark(self.duration, text(label, "label")))
 
     @property
     def events(self) -> tuple[Event, ...]:
@@ -140,7 +232,7 @@ class Timeline(Connected):
         topic = message.topic()
         if self._events is not None or (self._topics and topic not in self._topics):
             return
-        self._acknowledgements.append(
+        self._acknowledge(
             Acknowledgement(
                 _core.steady_now() - self._begin_steady,
                 topic,
@@ -152,23 +244,46 @@ class Timeline(Connected):
         )
 
     def plot(self, ax: Axes | None = None) -> Axes:
-        """Draw a lane for each partition and group.
+        """Draw a lane for each partition and group, and below them the `samples`, on one time axis.
 
         A lane has the colour of the leader, is thinner while replicas are out of sync, and black
         while there is no leader. The ticks below it are acknowledgements.
 
-        Needs matplotlib.
+        Returns the axes of the lanes. With ``ax``, all parts share its place. Needs matplotlib.
         """
         from pabal.cluster._timeline_plot import plot_timeline
 
-        return plot_timeline(
-            ax, self.events, self.spans, self.acknowledgements, duration=self.duration
-        )
+        return plot_timeline(ax, self)
+
+    def to_pandas(self) -> Any:
+        """The `figures` as a frame of pandas, with a row for each topic and group."""
+        return library("pandas", "pandas").DataFrame(self.figures, columns=Figures._fields)
+
+    def to_polars(self) -> Any:
+        """The same as a frame of Polars."""
+        polars = library("polars", "polars")
+        return polars.DataFrame(list(self.figures), schema=Figures._fields, orient="row")
+
+    def save(self, path: str | os.PathLike[str], *more: object) -> Path:
+        """Write the figures, the picture and the events to one HTML file, and return its path.
+
+        ``more`` are further results, charts and paragraphs. Needs matplotlib.
+        """
+        from pabal._partitioning.reports import saved_as
+        from pabal.cluster._timeline_plot import picture_of
+
+        return saved_as(path, self, picture_of(self), *more)
 
     def __enter__(self) -> Self:
         from pabal._client.producing import producer
 
-        self._begin, self._begin_steady = since_1970(), _core.steady_now()
+        self._recorder = recorder = Recorder(
+            self._cluster,
+            self._topics,
+            self._groups,
+            lambda: [event for event in self._logged() if isinstance(event, GroupEvent)],
+        )
+        self._begin, self._begin_steady = recorder.begin_since_1970, recorder.begin
         self._deliveries = _core.DeliveryLog()
         producer.add_watch(self._watch_producer)
         return self
@@ -191,12 +306,15 @@ class Timeline(Connected):
         from pabal._client.producing import producer
 
         if self._events is None:
+            if self._recorder is not None:
+                self._recorder.stop()
             self._end = since_1970()
             if self._deliveries is not None:
                 producer.remove_watch(self._watch_producer)
                 self._take_deliveries()
                 self._deliveries = None
-            self._events = self._read()
+            self._marks, self._events = list(self.marks), self._read()
+            self._measurement, self._recorder = self._measured(), None
 
     def _take_deliveries(self) -> None:
         if self._deliveries is None:
@@ -204,9 +322,27 @@ class Timeline(Connected):
         for topic, partition, records, began, ended, failed in self._deliveries.take():
             if not self._topics or topic in self._topics:
                 at = ended - self._begin_steady
-                self._acknowledgements.append(
+                self._acknowledge(
                     Acknowledgement(at, topic, partition, records, ended - began, failed)
                 )
+
+    def _acknowledge(self, outcome: Acknowledgement) -> None:
+        if len(self._acknowledgements) < _MOST_ACKNOWLEDGEMENTS:
+            self._acknowledgements.append(outcome)
+
+    def _brokers(self) -> Sequence[Broker]:
+        return self._cluster.brokers
+
+    def _measured(self) -> Measurement:
+        if (recorder := self._recorder) is None:
+            return self._measurement
+        born: dict[tuple[str, int], float] = {}
+        for event in self.events:
+            if isinstance(event, PartitionEvent) and event.replicas:
+                born.setdefault((event.topic, event.partition), event.seconds)
+            elif isinstance(event, PartitionEvent):
+                born.pop((event.topic, event.partition), None)
+        return recorder.measure(born)
 
     def _logged(self) -> list[Event]:
         """The events in the brokers' logs, with their timestamps."""
@@ -252,28 +388,75 @@ class Timeline(Connected):
         return f"<pabal.Timeline {self.duration:.3f} s {state}>"
 
     def __str__(self) -> str:
-        events = [f"{seconds:8.3f}  {text}" for seconds, text in described(self.events)]
+        events = [f"{seconds:8.3f}  {what}" for seconds, what in self._described()]
         lines = [self._headline(), *lanes(self.spans, self.duration), *events[:_EVENTS_SHOWN]]
         if len(events) > _EVENTS_SHOWN:
             lines.append(f"          and {counted(len(events) - _EVENTS_SHOWN, 'more event')}")
-        return "\n".join(lines)
+        return "\n".join([*lines, self._report().text()])
 
     def _repr_html_(self) -> str:
         drawn = "\n".join(lanes(self.spans, self.duration))
-        rows = [(f"{seconds:.3f} s", text) for seconds, text in described(self.events)]
+        rows = [(f"{seconds:.3f} s", what) for seconds, what in self._described()]
         return (
-            f"<b>{html.escape(self._headline())}</b><pre>{html.escape(drawn)}</pre>"
-            f"<details><summary>events</summary>{html_table('', ('time', 'event'), rows)}</details>"
+            f"<b>{html.escape(self._headline())}</b>{self._report().html()}"
+            f"<details><summary>leaders and events</summary><pre>{html.escape(drawn)}</pre>"
+            f"{html_table('', ('time', 'event'), rows)}</details>"
         )
+
+    def _described(self) -> list[tuple[float, str]]:
+        return sorted([*described(self.events), *self.marks], key=lambda line: line[0])
+
+    def _report(self) -> Report:
+        measured = self._measured()
+        columns = {label_of(row, measured.figures): [row] for row in measured.figures}
+        return Report(columns, [*measured.notes, _TIMINGS[self.timing]])
 
     def _headline(self) -> str:
         counts = {False: 0, True: 0}
         for one in self.acknowledgements:
             counts[one.failed] += one.records
-        text = f"{self.duration:.3f} s from {self.begin:%H:%M:%S}"
+        line = f"{self.name}: " if self.name else ""
+        line += f"{self.duration:.3f} s from {self.begin:%H:%M:%S}"
         if self._acknowledgements:
-            text += f"; records: {counts[False]:,} acknowledged, {counts[True]:,} failed"
-        return text
+            line += f"; records: {counts[False]:,} acknowledged, {counts[True]:,} failed"
+        return line
+
+
+def compare(
+    timelines: Iterable[Timeline] | Mapping[object, Timeline | Iterable[Timeline]],
+) -> Comparison:
+    """Put timelines side by side, with the spread of repeated runs.
+
+    Parameters
+    ----------
+    timelines : list or dict
+        In a list, timelines with the same name are repeated runs. A dict has a timeline, or a list
+        of runs, for each option.
+
+    Examples
+    --------
+    >>> orders, runs = cluster.create_topic("orders"), []
+    >>> for name, count in [("few", 1), ("many", 10), ("many", 30)]:
+    ...     with cluster.timeline(name=name) as timeline:
+    ...         _ = orders.write(range(count))
+    ...     runs.append(timeline)
+    >>> print(compare(runs))
+                     few  many (2 runs)
+    records written  1    20 (10 to 30)
+    ...
+    """
+    options: dict[str, list[Timeline]] = {}
+    if isinstance(timelines, Mapping):
+        for name, runs in timelines.items():
+            options[str(name)] = list(runs) if isinstance(runs, Iterable) else [runs]
+    else:
+        for run in timelines if isinstance(timelines, Iterable) else [timelines]:
+            options.setdefault(getattr(run, "name", "") or "timeline", []).append(run)
+    if wrong := [run for runs in options.values() for run in runs if not isinstance(run, Timeline)]:
+        raise TypeError(f"compare() takes the results of cluster.timeline(), not {wrong[0]!r}")
+    if not any(options.values()):
+        raise ValueError("compare() needs a timeline")
+    return Comparison(options)
 
 
 def _from_zero(events: list[Event]) -> Iterator[Event]:

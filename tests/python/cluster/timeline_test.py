@@ -240,7 +240,7 @@ def test_a_cluster_without_topics_can_be_plotted(pabal_cluster: pabal.Cluster) -
     with pabal_cluster.timeline("none", groups=[]) as timeline:
         pass
     assert timeline.plot().get_yticklabels() == []
-    assert len(str(timeline).splitlines()) == 1
+    assert str(timeline).splitlines()[1:] == [*timeline.notes]
 
 
 def test_the_plot_has_a_lane_for_each_partition_and_group(

@@ -11,7 +11,7 @@ from contextlib import ExitStack, suppress
 from typing import IO, Any, Protocol
 
 from pabal import _core
-from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.real_time import is_true_by, monotonic, since_1970
 from pabal.cluster._faults.clients import Clients
 from pabal.cluster._faults.fault import Fault, Row
 
@@ -46,6 +46,8 @@ class FaultTable:
     ----------
     recent : deque of Fault or str
         The latest faults, ended or not, and the calls that had an effect only once.
+    history : deque of (float, str)
+        When faults were set and ended, in seconds since 1970.
     """
 
     def __init__(
@@ -63,6 +65,7 @@ class FaultTable:
         rows = dict.fromkeys(Row(*row) for row in self.file.faults())
         self._active = [Fault(self.file, row, self._remove) for row in rows]
         self.recent: deque[Fault | str] = deque(self._active, _MOST_RECENT)
+        self.history: deque[tuple[float, str]] = deque(maxlen=10_000)
 
     def active(self) -> list[Fault]:
         """The faults that have not ended, oldest first."""
@@ -78,11 +81,13 @@ class FaultTable:
             fault = Fault(self.file, row, self._remove, explain)
             self._active.append(fault)
             self.recent.append(fault)
+            self.history.append((since_1970(), text))
         return fault
 
     def note(self, text: str) -> None:
         """Add a call to `recent` that had its effect through Kafka's protocol."""
         self.recent.append(text)
+        self.history.append((since_1970(), text))
 
     def withdraw(self, fault: Fault) -> None:
         """End a fault for the brokers only."""
@@ -93,6 +98,7 @@ class FaultTable:
     def _remove(self, fault: Fault) -> None:
         with self._lock:
             self._active = [one for one in self._active if one is not fault]
+            self.history.append((since_1970(), f"{fault.text} ends"))
         self.withdraw(fault)
 
     def carry_out(self, effect: str, text: str, row: Mapping[str, Any], timeout: float) -> int:
