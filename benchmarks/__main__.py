@@ -25,6 +25,7 @@ TABLES_WITH_OPTIONS = {
     "console": "console",
     "coordinators": "coordinators",
     "experiments": "experiments.trials",
+    "timeline": "experiments.cost",
     "scrape": "scrape",
     "damage": "damage",
     "sick": "sick",
