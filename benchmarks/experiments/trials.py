@@ -39,6 +39,7 @@ class Trial:
             replication_factor=BROKERS,
             timeout=PATIENCE,
         )
+        stack.callback(self.topic.delete, timeout=PATIENCE)
         self._folder = Path(stack.enter_context(TemporaryDirectory()))
         self._copies: list[Copy] = []
         self.running = [self.new_copy() for _ in range(COPIES)]
