@@ -70,7 +70,7 @@ _TIMINGS = {
     "pabal": "The timing is pabal's. Kafka fails over and rebalances more slowly, and may rank "
     "options differently: for its timing, start the cluster with like_kafka=True.",
     "Kafka": "The timing of failovers and rebalances is Kafka's. The speed is that of pabal on "
-    "this machine.",
+    "this machine, so Kafka's delays may be longer.",
 }
 
 
