@@ -88,7 +88,7 @@ def play(
 
 def _outlet(site: Backend, topic: str, producer: object, settings: Mapping[str, Any]) -> Outlet:
     if producer is None:
-        arguments = {"client_id": _CLIENT_ID} | site.client_arguments(settings)
+        arguments: dict[str, Any] = {"client_id": _CLIENT_ID} | site.client_arguments(settings)
         return PabalOutlet(Producer(**arguments), topic, is_own=True)
     if settings:
         raise TypeError(f"{min(settings)} cannot be given with producer: set it on your producer")

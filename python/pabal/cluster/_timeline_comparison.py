@@ -106,7 +106,7 @@ class Comparison:
         panels = panels_of(self._courses)
         heights = [2 * (0.6 + 0.25 * len(self._figures)), 0.5 + PANEL_INCHES * len(panels)]
         figure.set_size_inches(10, sum(heights))
-        above, below = figure.subfigures(2, height_ratios=heights)
+        above, below = figure.subfigures(2, height_ratios=heights, squeeze=False)[:, 0]
         for axes, field in zip(above.subplots(2, 3, sharey=True).flat, _DRAWN, strict=True):
             self._draw_spread(axes, field)
         if panels:
