@@ -18,6 +18,11 @@ bool in_sequence(std::int32_t last, std::int32_t next) {
     return next == std::int64_t{last} + 1 || (next == 0 && last == INT32_MAX);
 }
 
+// Sequence numbers wrap around.
+bool is_at_or_before(std::int32_t sequence, std::int32_t other) {
+    return ((std::int64_t{other} - sequence) & INT32_MAX) < INT32_MAX / 2;
+}
+
 Error refusal(ErrorCode code, const ProducerBatch& batch, const char* what, std::int64_t in_batch,
               std::int64_t in_log) {
     return Error{code, "producer " + std::to_string(batch.producer.value()) + " at offset " +
@@ -27,6 +32,16 @@ Error refusal(ErrorCode code, const ProducerBatch& batch, const char* what, std:
 }
 
 }  // namespace
+
+// The batches before the open transaction have ended, so a snapshot needs no field for this.
+bool ProducerState::Producer::has_used_up(const ProducerBatch& batch) const {
+    if (!batch.transactional || SABOTAGED("ended-transaction-has-duplicates")) return false;
+    for (int i = batch_count - 1; i >= 0; --i) {
+        if (!transaction_start || batches[i].last_offset < *transaction_start)
+            return is_at_or_before(batch.base_sequence, batches[i].last_sequence);
+    }
+    return false;
+}
 
 void ProducerState::Producer::take_epoch(ProducerEpoch next) {
     if (epoch == next) return;
@@ -47,6 +62,9 @@ std::optional<ProducerState::Written> ProducerState::duplicate_of(
     const auto found = producers_.find(batch.producer);
     if (found == producers_.end() || found->second.epoch != batch.epoch) return std::nullopt;
     const Producer& producer = found->second;
+    // After an abort, librdkafka sends other records under the numbers of a batch that it believes
+    // unwritten. Invariant: ended-transaction-has-no-duplicates.
+    if (producer.has_used_up(batch)) return std::nullopt;
     for (int i = 0; i < producer.batch_count; ++i) {
         const Batch& previous = producer.batches[i];
         if (previous.last_sequence == batch.last_sequence &&
@@ -83,6 +101,12 @@ Status ProducerState::check(const ProducerBatch& batch, AppendOrigin origin) con
                                "a new producer epoch must begin with sequence number 0, got",
                                batch.base_sequence, producer.last_sequence());
             }
+        } else if (producer.has_used_up(batch)) {
+            // Clients then abort and take a new epoch (KIP-360). A gap is fatal for librdkafka.
+            REACHED("sequence-of-an-ended-transaction");
+            return refusal(ErrorCode::unknown_producer_id, batch,
+                           "a transaction that has ended has used sequence number",
+                           batch.base_sequence, producer.last_sequence());
         } else if (producer.epoch != no_producer_epoch &&
                    !in_sequence(producer.last_sequence(), batch.base_sequence)) {
             return refusal(ErrorCode::out_of_order_sequence_number, batch,

@@ -60,9 +60,11 @@ public:
         Offset last_offset;
         std::int64_t timestamp = -1;
     };
+    // Unlike in Kafka, the batches of a transaction that has ended have no duplicates.
     std::optional<Written> duplicate_of(const ProducerBatch& batch) const;
     // Checks whether a batch may be appended. Errors: out_of_order_sequence_number,
-    // invalid_producer_epoch, invalid_txn_state, transaction_coordinator_fenced.
+    // unknown_producer_id, invalid_producer_epoch, invalid_txn_state,
+    // transaction_coordinator_fenced.
     Status check(const ProducerBatch& batch, AppendOrigin origin) const;
     // Records a batch that was appended or found in the log at the time `now`, without checks.
     // Returns the transaction that it ended, if any.
@@ -120,6 +122,8 @@ private:
             return !transaction_start &&
                    now.milliseconds - active_at >= expiration.to_milliseconds();
         }
+        // Returns whether `batch` begins with a sequence number of a transaction that has ended.
+        bool has_used_up(const ProducerBatch& batch) const;
         void take_epoch(ProducerEpoch next);
         void remember(const Batch& batch);
     };

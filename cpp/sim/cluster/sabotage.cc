@@ -28,6 +28,8 @@ const std::vector<Sabotage>& sabotages() {
          "transactions_deleted", 4},
         {"offset-is-repeated", "assigns an offset twice", "kill"},
         {"duplicate-is-not-known", "does not recognize a duplicate batch", "kill"},
+        {"ended-transaction-has-duplicates",
+         "takes a new batch for the duplicate of an aborted one", "reused_sequences"},
         {"refused-write-is-acknowledged", "acknowledges a write that the disk rejected",
          "full_disk"},
         {"reads-past-the-high-watermark", "serves records above the high watermark to consumers",

@@ -295,6 +295,7 @@ Result<Scenario> parse_scenario(std::string_view content, const std::string& nam
         section.read("idempotent", workload.idempotent);
         section.read_integer("transaction_version", workload.transaction_version);
         section.read("vanishes", workload.vanishes);
+        section.read("reuses_sequences", workload.reuses_sequences);
         section.read("commits", workload.commits);
         std::vector<std::int64_t> acks;
         if (section.read_list("acks", acks)) {

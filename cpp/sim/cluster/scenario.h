@@ -39,6 +39,9 @@ struct WorkloadSpec {
     std::int16_t transaction_version = 2;
     // Transactional producers sometimes disappear before the response to the end of a transaction.
     bool vanishes = false;
+    // Transactional producers that keep their epoch take back the sequence numbers of the last
+    // batch when they abort, as librdkafka does if it believes that the batch was not written.
+    bool reuses_sequences = false;
     bool commits = false;  // Group members also commit their positions.
     std::vector<std::int16_t> acks{-1};
     std::int32_t batch_records_max = 10;

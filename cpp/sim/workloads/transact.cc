@@ -242,6 +242,7 @@ private:
         Identity* producer = &seat->producer;
         const auto batches = 1 + random.below(batches_max);
         Fate fate = Fate::done;
+        std::map<Partition, std::int32_t> before_last_batch;
         for (std::uint64_t i = 0; fate == Fate::done && i < batches; ++i) {
             auto batch = self->next_batch(*seat);
             if (!producer->is_newer && !seat->partitions.contains(batch.partition)) {
@@ -250,6 +251,7 @@ private:
                 if (fate != Fate::done) break;
                 seat->partitions.insert(batch.partition);
             }
+            before_last_batch = producer->sequences;
             auto delivered = co_await deliver(self, seat, producer, batch);
             fate = delivered;
         }
@@ -274,6 +276,7 @@ private:
             co_return;
         }
         const bool commits = fate == Fate::done && random.below(aborted_one_in) != 0;
+        if (self->spec_.reuses_sequences && !commits) producer->sequences = before_last_batch;
         co_await end(self, seat, number, commits);
         // After a batch with an unknown result, the producer cannot continue its sequence. Others
         // leave at random.

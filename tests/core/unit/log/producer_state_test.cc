@@ -177,6 +177,28 @@ TEST(ProducerStateTest, OpenTransactionsDelayTheLastStableOffset) {
     EXPECT_EQ(state.appended(end(2, 12, false)), std::nullopt) << "there was no transaction to end";
 }
 
+TEST(ProducerStateTest, ATransactionThatHasEndedHasNoDuplicates) {
+    ProducerState written;
+    written.appended(data(1, 0, 1, INT32_MAX - 2));
+    written.appended(end(1, 2, true));
+    written.appended(data(1, 3, 3, INT32_MAX));
+    ProducerState loaded;
+    ASSERT_TRUE(loaded.load_snapshot(as_bytes(written.snapshot())).ok());
+    for (ProducerState* state : {&written, &loaded}) {
+        const auto is_refused = [state](const ProducerBatch& batch) {
+            const Status status = state->check(batch, AppendOrigin::client);
+            return !state->duplicate_of(batch) && !status.ok() &&
+                   status.error().code == ErrorCode::unknown_producer_id;
+        };
+        EXPECT_TRUE(is_refused(data(1, 9, 10, INT32_MAX - 2)));
+        EXPECT_TRUE(is_refused(data(1, 9, 9, INT32_MAX - 1)));
+        EXPECT_TRUE(state->duplicate_of(data(1, 9, 9, INT32_MAX)));
+        state->appended(end(1, 4, false));
+        EXPECT_TRUE(is_refused(data(1, 9, 9, INT32_MAX)));
+        EXPECT_TRUE(state->check(data(1, 9, 9, 0), AppendOrigin::client).ok());
+    }
+}
+
 TEST(ProducerStateTest, MarkersOfOldCoordinatorsAreRejected) {
     ProducerState state;
     state.appended(data(1, 0, 0, 0));
