@@ -359,7 +359,10 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
         count_unflushed();
     }
     make_durable(written);
-    outcome.awaits_flush = outcome.end_offset <= flush_target_ && outcome.end_offset > durable_end_;
+    // A flush that cannot begin, as on a full disk, has already taken its target back.
+    // Invariant: acked-never-lost.
+    const bool needs_sync = outcome.end_offset <= flush_target_ || syncs_each_record();
+    outcome.awaits_flush = needs_sync && outcome.end_offset > durable_end_;
     advance();
     return outcome;
 }

@@ -106,3 +106,26 @@ def test_a_leader_with_a_full_disk_hands_over_and_returns(volume, tmp_path_facto
         ballast.unlink()
         eventually(lambda: findings(admin) == {})
         assert stored_values(volume / "data" / "orders-0") == ledger.values()
+
+
+def test_no_record_is_acknowledged_without_its_sync(volume):
+    with Servers(volume) as world:
+        (server,) = world.cluster("broker,controller", settings={"pabal.journal.bytes": "0"})
+        start(server)
+        world.enter_context(pabal.Admin(server.address)).create_topic("orders")
+        wire = world.enter_context(Wire(server.process.port))
+
+        def send(sequence, timeout):
+            producer = {"producer_id": 7, "producer_epoch": 0, "sequence": sequence}
+            batch = record_batch([b"tea"], int(time.time() * 1000), **producer)
+            data = [{"name": "orders", "partition_data": [{"index": 0, "records": batch}]}]
+            answer = wire.ask("produce", 9, acks=1, timeout=timeout, topic_data=data)
+            return answer["responses"][0]["partition_responses"][0]["error_code"]
+
+        assert send(0, 60_000) == "none"
+        # The segment's last block has room for a record, but the producers' snapshot gets none.
+        take_the_last_bytes(ballast := volume / "of another program")
+        assert {send(1, 200), send(1, 200)} <= {"request_timed_out", "kafka_storage_error"}
+        ballast.unlink()
+        eventually(lambda: send(1, 60_000) == "none")
+        assert stored_values(volume / "0" / "orders-0") == [b"tea"] * 2
