@@ -65,7 +65,7 @@ void look_up(const runtime::Partition& partition, std::int64_t timestamp, Isolat
     const auto found = [&](const Result<std::optional<log::TimestampAndOffset>>& result) {
         if (!result.ok()) {
             response->error_code = result.error().code;
-        } else if (!*result) {
+        } else if (!*result || (*result)->offset >= end) {
             response->error_code = end_error;
         } else {
             response->timestamp = (*result)->timestamp.milliseconds;
@@ -89,7 +89,10 @@ void look_up(const runtime::Partition& partition, std::int64_t timestamp, Isolat
         case earliest_pending_upload:
             // The offset stays -1: there is no tiered storage.
             break;
-        case max_timestamp: found(log->find_max_timestamp(end)); break;
+        case max_timestamp:
+            // As in Kafka, there is no answer while the client cannot read that record.
+            found(log->find_max_timestamp(log->log_end_offset()));
+            break;
         default: found(log->find_timestamp(WallTime{timestamp}, end));
     }
 }

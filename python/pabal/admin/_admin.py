@@ -473,7 +473,7 @@ class Admin:
         Returns
         -------
         dict of TopicPartition to int or None
-            None for a partition without such a record.
+            None for a partition without such a record, or if consumers cannot read it yet.
 
         Examples
         --------
