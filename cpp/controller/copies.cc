@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "controller/placement.h"
+#include "controller/placer.h"
 #include "metadata/image_records.h"
 #include "metadata/links.h"
 #include "metadata/restores.h"
@@ -140,7 +141,8 @@ Status follow_source(const metadata::TopicImage& topic, const ConfigMap& setting
     if (wanted - count > max_records_per_request) return too_many_records();
     const auto& first = topic.partitions.front();
     const auto replica_count = static_cast<int>(first.replicas.size() - first.adding.size());
-    PABAL_TRY_ASSIGN(auto placed, place_replicas(image, wanted - count, replica_count, random));
+    PABAL_TRY_ASSIGN(Placer placer, Placer::of(image, replica_count, random));
+    const std::vector<Replicas> placed = placer.place(wanted - count, topic.partitions);
     for (std::size_t i = 0; i < placed.size(); ++i)
         records.push_back(new_partition(image, topic.id, count + i, placed[i], epoch, random));
     return {};

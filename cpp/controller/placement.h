@@ -1,6 +1,6 @@
-// Assigns the replicas of new partitions to racks in turn, and within a rack to its brokers in
-// turn, from a random start, so that leaders and replicas are spread evenly. Fenced brokers come
-// last and never lead; cordoned ones get nothing.
+// Where the replicas of new partitions go: to which brokers, and there to which log directory. The
+// brokers are chosen by controller/placer.h, which the controller also uses to add partitions to a
+// topic.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +22,8 @@ using Replicas = std::vector<BrokerId>;
 // lead.
 bool is_active(const metadata::ClusterImage& image, BrokerId broker);
 
-// Returns `replication_factor` different brokers for each of `count` partitions. Error:
-// INVALID_REPLICATION_FACTOR if there are too few brokers or none is active.
+// Returns `replication_factor` different brokers for each of the `count` partitions of a new topic.
+// Error: INVALID_REPLICATION_FACTOR if there are too few brokers or none is active.
 Result<std::vector<Replicas>> place_replicas(const metadata::ClusterImage& image, std::size_t count,
                                              int replication_factor, Prng& random);
 

@@ -8,6 +8,7 @@
 #include "base/plural.h"
 #include "controller/copies.h"
 #include "controller/placement.h"
+#include "controller/placer.h"
 #include "controller/replication_defaults.h"
 #include "controller/similar_topics.h"
 #include "controller/topic_name.h"
@@ -380,8 +381,9 @@ Result<std::vector<Record>> Topics::plan_partitions(
             placed.push_back(assignment.broker_ids);
         }
     } else {
-        PABAL_TRY_ASSIGN(
-            placed, place_replicas(image, added, static_cast<int>(replication_factor), random_));
+        PABAL_TRY_ASSIGN(Placer placer,
+                         Placer::of(image, static_cast<int>(replication_factor), random_));
+        placed = placer.place(added, existing->partitions);
     }
     std::vector<Record> records;
     const LeaderEpoch epoch = first_leader_epoch(settings);
