@@ -17,6 +17,7 @@
 #include "embedded/producer.h"
 #include "os/crash_report.h"
 #include "os/policy_time.h"
+#include "os/socket_owner.h"
 
 namespace py = pybind11;
 
@@ -195,6 +196,12 @@ void bind_broker(py::module_& module) {
     module.def("unknown_setting", &embedded::unknown_setting, py::arg("name"));
     module.def("report_crashes", [](int descriptor, std::string directory, std::string advice) {
         os::report_crashes({descriptor, std::move(directory), std::move(advice)});
+    });
+    using HostAndPort = std::pair<std::string, std::uint16_t>;
+    module.def("socket_user_refusal", [](const HostAndPort& local, const HostAndPort& peer) {
+        const IoStatus user =
+            os::check_socket_user({local.first, local.second}, {peer.first, peer.second});
+        return user.ok() ? std::nullopt : std::optional(user.error().message);
     });
     module.def("begin_interpreter_end", &begin_interpreter_end);
     module.def("is_left_behind", &is_left_behind);

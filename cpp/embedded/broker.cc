@@ -28,6 +28,7 @@
 #include "os/node_ports.h"
 #include "os/policy_time.h"
 #include "os/private_directory.h"
+#include "os/socket_owner.h"
 #include "os/watchdog.h"
 #include "replication/stall.h"
 #include "wire/config_table.h"
@@ -242,6 +243,7 @@ node::NodeOptions node_options_of(const metadata::Properties& properties,
     node_options.may_found = options.may_found;
     node_options.slips = metadata::describe_slips(properties);
     node_options.make_private = os::make_private;
+    node_options.check_user = os::check_socket_user;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
     node_options.faults = options.faults;

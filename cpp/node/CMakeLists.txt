@@ -3,4 +3,5 @@ pabal_folder(node NO_EXCEPTIONS
     COLD
         advertised_host.cc broker_shard.cc foreign_data.cc founding.cc health.cc
         ineffective_settings.cc kerberos_logins.cc lag_metrics.cc log_directories.cc node.cc
-        partition_access.cc quorum_recovery.cc record_end.cc reserve.cc stored_metadata.cc)
+        partition_access.cc private_listener.cc quorum_recovery.cc record_end.cc reserve.cc
+        stored_metadata.cc)

@@ -1,5 +1,6 @@
 #include "node/node.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <deque>
 
@@ -38,6 +39,7 @@
 #include "runtime/membership/directory_assignments.h"
 #include "runtime/partitions/balancer.h"
 #include "security/certificate_review.h"
+#include "security/text.h"
 
 namespace pabal::node {
 namespace {
@@ -123,6 +125,7 @@ struct Node::Parts {
     Result<std::unique_ptr<io::Listener>> listen(const std::string& name,
                                                  const io::Address& address);
     Status bind();
+    Status make_listeners_private();
     void close_metadata_folder();
     void review_advertised_hosts() const;
     void review_absent_disks(const metadata::ClusterImage& image) const;
@@ -309,6 +312,7 @@ Status Node::Parts::bind() {
             made.advertised.port = made.listener ? made.listener->local().port : address.port;
         bound.push_back(std::move(made));
     }
+    PABAL_TRY(make_listeners_private());
     std::string metrics_address = config.text("pabal.metrics.listener");
     if (!metrics_address.empty()) {
         const auto address = io::parse_address(metrics_address);
@@ -317,6 +321,23 @@ Status Node::Parts::bind() {
                          "pabal.metrics.listener is '" + metrics_address + "'; expected HOST:PORT"};
         }
         PABAL_TRY_ASSIGN(metrics_listener, listen("pabal.metrics.listener", *address));
+    }
+    return Status();
+}
+
+Status Node::Parts::make_listeners_private() {
+    for (const std::string& given : config.list("pabal.private.listeners")) {
+        const std::string name = security::to_upper(given);
+        const auto named = std::ranges::find_if(
+            bound, [&name](const Bound& each) { return each.config.bind.name == name; });
+        // Brokers without a controller may share the setting with those that have one.
+        if (named == bound.end() && name != config.controller_listener()) {
+            return Error{ErrorCode::invalid_config,
+                         "pabal.private.listeners names " + given + ", which is not in listeners"};
+        }
+        if (named == bound.end() || !named->listener || !options.check_user) continue;
+        named->listener = private_listener(std::move(named->listener), options.check_user,
+                                           &ports.clock, log.with({{"listener", name}}));
     }
     return Status();
 }

@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "io/ports.h"
 #include "io/task.h"
+#include "node/private_listener.h"
 
 namespace pabal::broker {
 class SharedFaults;
@@ -66,6 +67,8 @@ struct NodeOptions {
     std::shared_ptr<broker::SharedFaults> faults;
     // Fails while the process has no descriptors left for the connections of clients, if it is set.
     std::function<IoStatus()> check_descriptors;
+    // Decides whom the listeners in pabal.private.listeners admit, if it is set.
+    CheckUser check_user;
 };
 
 // A listener with the address for clients.

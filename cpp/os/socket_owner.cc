@@ -10,6 +10,7 @@
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
+#include <netinet/tcp.h>
 #endif
 
 #include <algorithm>
@@ -22,6 +23,8 @@
 #include <optional>
 #include <string>
 #include <vector>
+
+#include "os/socket_address.h"
 
 namespace pabal::os {
 namespace {
@@ -125,35 +128,46 @@ std::optional<ConnectionEnds> own_connection(const PortFilter& is_wanted) {
     return accepted;
 }
 
-// Asks the kernel for the inode of the client's socket; see sock_diag(7). Some sandboxes refuse.
-std::optional<std::uint32_t> client_inode(const ConnectionEnds& ends) {
+// Asks the kernel for the socket that has the address `own` and is connected to `peer`, or else
+// listens at `own`; see sock_diag(7). Some sandboxes refuse.
+IoResult<inet_diag_msg> find_socket(const SocketName& own, const SocketName& peer) {
+    constexpr std::uint32_t loopback_interface = 1;
     struct {
         nlmsghdr header;
         inet_diag_req_v2 body;
     } request{};
     request.header = {sizeof request, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0};
-    request.body.sdiag_family = static_cast<std::uint8_t>(ends.client.any.sa_family);
+    request.body.sdiag_family = static_cast<std::uint8_t>(own.any.sa_family);
     request.body.sdiag_protocol = IPPROTO_TCP;
     inet_diag_sockid& id = request.body.id;
-    id.idiag_sport = htons(ends.client.port());
-    id.idiag_dport = htons(ends.server.port());
-    ends.client.copy_host(id.idiag_src);
-    ends.server.copy_host(id.idiag_dst);
+    id.idiag_sport = htons(own.port());
+    id.idiag_dport = htons(peer.port());
+    own.copy_host(id.idiag_src);
+    peer.copy_host(id.idiag_dst);
+    id.idiag_if = loopback_interface;  // Otherwise a socket could hide by binding to it.
     std::ranges::fill(id.idiag_cookie, INET_DIAG_NOCOOKIE);
     struct {
         nlmsghdr header;
         inet_diag_msg body;
     } response{};
     const int kernel = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    if (kernel < 0) return {};
+    if (kernel < 0) return IoError{errno, "cannot ask the kernel about sockets"};
     const bool is_answered = send(kernel, &request, sizeof request, 0) > 0 &&
                              recv(kernel, &response, sizeof response, MSG_DONTWAIT) > 0;
     close(kernel);
-    if (!is_answered || response.header.nlmsg_type != SOCK_DIAG_BY_FAMILY) return {};
-    return response.body.idiag_inode;
+    if (!is_answered || response.header.nlmsg_type != SOCK_DIAG_BY_FAMILY)
+        return IoError{ENOENT, "the kernel names no such socket"};
+    return response.body;
 }
 
-// Finds that inode in the table of all connections, which is slow. Returns "0" for a closed one.
+SocketName socket_name_of(const io::Address& address) {
+    SocketName name{};
+    const std::vector<SocketAddress> parsed = parse_address(address, Purpose::connect);
+    if (!parsed.empty()) std::memcpy(&name, parsed.front().get(), sizeof name);
+    return name;
+}
+
+// Finds a socket's inode in the table of all connections, which is slow. "0" for a closed one.
 std::string listed_inode(const PortFilter& is_wanted) {
     const auto port = [](const std::string& address) {
         std::uint16_t number = 0;
@@ -201,13 +215,36 @@ std::int32_t socket_owner(const PortFilter& is_wanted, std::int32_t likely) {
 #else
     const auto ends = own_connection(is_wanted);
     if (ends && ends->is_own_client) return getpid();
-    const auto known = ends ? client_inode(*ends) : std::nullopt;
-    const std::string inode = known ? std::to_string(*known) : listed_inode(is_wanted);
+    const auto known = ends ? find_socket(ends->client, ends->server) : IoError{};
+    const std::string inode =
+        known.ok() ? std::to_string(known->idiag_inode) : listed_inode(is_wanted);
     if (inode == "0") return 0;
     const std::string link = "socket:[" + inode + "]";
     return first_process([] { return numbered_entries("/proc"); }, likely,
                          [&](int process) { return has_link(process, link); });
 #endif
+}
+
+IoStatus check_socket_user([[maybe_unused]] const io::Address& local,
+                           [[maybe_unused]] const io::Address& peer) {
+#if !defined(__APPLE__)
+    // What a client has sent can still be read after it has gone, when it has no user any more.
+    const IoError gone{ECONNRESET, "the client has closed its connection"};
+    const SocketName server = socket_name_of(local);
+    const SocketName client = socket_name_of(peer);
+    const auto found = find_socket(client, server);
+    if (found.ok() && found->idiag_state != TCP_LISTEN) {
+        if (found->idiag_inode == 0) return gone;
+        if (found->idiag_uid == 0 || found->idiag_uid == geteuid()) return {};
+        return IoError{EACCES, "it belongs to user " + std::to_string(found->idiag_uid)};
+    }
+    if (!found.ok() && (found.error().errno_value == EMFILE || found.error().errno_value == ENFILE))
+        return found.error();
+    // A reset leaves only the listener.
+    const auto accepted = find_socket(server, client);
+    if (accepted.ok() && accepted->idiag_state == TCP_LISTEN) return gone;
+#endif
+    return {};
 }
 
 }  // namespace pabal::os

@@ -77,6 +77,8 @@ class LocalCluster(OpenCluster, Protocol):
     @property
     def has_shortcuts(self) -> bool: ...
     @property
+    def is_private(self) -> bool: ...
+    @property
     def data_dir(self) -> Path: ...
     def watch_fetches(self) -> FetchWatch: ...
     def is_among(self, servers: str) -> bool: ...
@@ -140,6 +142,12 @@ def is_connected_to(servers: str) -> bool:
         not cluster.is_closed and cluster.bootstrap_servers == servers
         for cluster in list(connected_clusters)
     )
+
+
+def is_private(servers: str | Sequence[str]) -> bool:
+    """Return whether these servers are a cluster of this process that refuses other users."""
+    listed = servers if isinstance(servers, str) else ",".join(servers)
+    return any(one.is_private and one.is_among(listed) for one in list(open_clusters))
 
 
 def located(

@@ -4,7 +4,7 @@ It listens on loopback by default. A web page can reach loopback through the use
 would also add a login that it remembers. Therefore requests from other origins are refused, and
 without a login or TLS so are requests for unknown host names (DNS rebinding).
 
-A port shows nobody more than the cluster would: see `lacks_login`.
+A port shows nobody more than the cluster would: see `lacks_login` and ``serves_private_cluster``.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from http.server import BaseHTTPRequestHandler
 from typing import Any, NamedTuple, Self
 from urllib.parse import parse_qs, unquote
 
+from pabal import _core
 from pabal._base.arguments import items, text, whole
 from pabal._base.real_time import backoff
 from pabal._host.forks import keep_from_children
@@ -162,6 +163,9 @@ class HttpServer:
         In place of those in ``settings``.
     uses_cluster_login : bool
         The routes act with a login at the cluster, so the port needs one even on loopback.
+    serves_private_cluster : bool
+        The cluster refuses the machine's other users. So does the server then, unless it has a
+        login, ``http_open`` or a ``port``.
     start_page : str, optional
         The path that links on other sites may lead to. It must reveal and change nothing.
     content_type : str
@@ -185,6 +189,7 @@ class HttpServer:
         settings: Mapping[str, Any] | None = None,
         logins: Logins | None = None,
         uses_cluster_login: bool = False,
+        serves_private_cluster: bool = False,
         start_page: str | None = None,
         content_type: str = "application/json",
     ) -> None:
@@ -212,6 +217,8 @@ class HttpServer:
                 "http_token_file (--http-token-file) or another login, or http_open=True "
                 "(--http-open) if the port is meant to be open"
             )
+        is_anonymous = logins is None and lacks_login(settings, address, True)
+        self._is_private = serves_private_cluster and is_anonymous and port == 0
         self.public_url = None if public_url is None else public_url_of(public_url, self.port)
         self._prefix = self.public_url.prefix if self.public_url else ""
         self._scheme = "https" if self._tls else "http"
@@ -371,6 +378,7 @@ class _Connection(BaseHTTPRequestHandler):
     def _exchange(self) -> None:
         is_probe = self._is_anonymous_probe()
         try:
+            self._check_user()
             self._check_sender(is_probe)
             if not is_probe:
                 self._check_login()
@@ -399,6 +407,18 @@ class _Connection(BaseHTTPRequestHandler):
         if not self._owner._logins.schemes or "Authorization" in self.headers:
             return False
         return self.command in ("GET", "HEAD") and self._owner._own_path(self.path) in PROBES
+
+    def _check_user(self) -> None:
+        if not self._owner._is_private:
+            return
+        ends = self.connection.getsockname()[:2], self.client_address[:2]
+        if reason := _core.socket_user_refusal(*ends):
+            message = (
+                f"refused a connection, because the cluster is private and {reason}; to admit "
+                "all users, pass http_open=True"
+            )
+            _log.warning("%s %s", self._owner.url, message)
+            raise HttpError(403, message)
 
     def _check_sender(self, is_probe: bool) -> None:
         if self._owner._tls and not isinstance(self.connection, ssl.SSLSocket):

@@ -76,8 +76,11 @@ class Layout:
         self._controller = Endpoint(config.get("controller.listener.names", "CONTROLLER").strip())
         if security is not None:
             self._clients = [(one.protocol, Endpoint(one.name)) for one in security._listeners]
+            self._with_logins = {one.name for one in security._listeners if one.needs_login}
         else:
             self._clients = self._given_listeners()
+            names = (name for name, _ in self._clients)
+            self._with_logins = {name for name in names if "SASL" in protocol_of(name, config)}
         self._check_quorum()
         self._check_listener_settings()
         derived = {"listeners", "process.roles", "log.dir"}
@@ -104,6 +107,18 @@ class Layout:
         elif index < len(self._port):
             main = main._replace(port=self._port[index])
         return Listeners([(name, main), *others], self._controller, self._internal)
+
+    def private_listeners(self) -> list[str]:
+        """The listeners without a login, on loopback ports that the system chooses."""
+        clients = [endpoint for _, endpoint in self._clients[1 if self._port else 0 :]]
+        names = [one.name for one in clients if self._may_be_private(one)]
+        if names and self._internal is None and self._may_be_private(self._controller):
+            names.append(self._controller.name)
+        return names
+
+    def _may_be_private(self, endpoint: Endpoint) -> bool:
+        is_free_loopback = endpoint.port == 0 and endpoint.host in LOOPBACK_HOSTS
+        return is_free_loopback and endpoint.name not in self._with_logins
 
     def _given_listeners(self) -> list[tuple[str, Endpoint]]:
         """The listeners for clients, starting with the one that the cluster's own clients use."""

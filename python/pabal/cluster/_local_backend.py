@@ -61,6 +61,7 @@ _STAND_IN = (
     "parent's, and was closed with its clients: start the cluster under `if __name__ == "
     '"__main__":`, and pass its bootstrap_servers to the workers as an argument'
 )
+_PRIVATE_LISTENERS = "pabal.private.listeners"
 
 
 class LocalBackend(Backend):
@@ -154,6 +155,8 @@ class LocalBackend(Backend):
         defaults = default_properties(min(brokers, left), like_kafka=like_kafka)
         is_temporary = data_dir is None and self.layout.directory is None
         defaults |= keeping_properties(is_temporary=is_temporary, like_kafka=like_kafka)
+        if not is_temporary:  # Containers, which run as other users, must reach a test's cluster.
+            defaults[_PRIVATE_LISTENERS] = ",".join(self.layout.private_listeners())
         self._limits = Limits(self._directory.path, defaults, properties)
         self.properties = self._limits.properties
         has_dynamic_voters = self._directory.has_dynamic_voters()
@@ -334,6 +337,11 @@ class LocalBackend(Backend):
     @property
     def is_temporary(self) -> bool:
         return self._directory.is_temporary
+
+    @property
+    def is_private(self) -> bool:
+        """Whether a listener refuses the machine's other users."""
+        return bool(self.properties.get(_PRIVATE_LISTENERS))
 
     def client_arguments(
         self, config: Mapping[str, object], user: str | None = None, listener: str | None = None

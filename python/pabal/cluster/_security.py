@@ -37,6 +37,11 @@ class Listener(NamedTuple):
         """Whether clients log in by SASL."""
         return self.protocol.startswith("SASL")
 
+    @property
+    def needs_login(self) -> bool:
+        """Whether clients need a password or a certificate."""
+        return self.needs_password or self.needs_certificate
+
 
 class Security:
     """How a `Cluster` is secured. The cluster makes the certificates that it needs.

@@ -18,7 +18,7 @@ from pabal import errors
 from pabal._base.arguments import TopicName
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
-from pabal._base.local_clusters import Address
+from pabal._base.local_clusters import Address, is_private
 from pabal._client.client_security import logs_in
 from pabal._client.read_only import check_may_change
 from pabal._host.ending import Stage, interrupted_by_sigterm, register, unregister
@@ -204,6 +204,7 @@ class Worker(Connectors):
             allowed_hosts=allowed_hosts,
             settings=of_server(settings),
             uses_cluster_login=logs_in(self._clients.servers, self._clients.client_settings),
+            serves_private_cluster=is_private(self._clients.servers),
         )
         self._servers.append(server)
         self._serves_rest = True

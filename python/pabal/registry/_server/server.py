@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from pabal._base.arguments import Connected, TopicName, text, topic_name
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import Address, backend_of, located
+from pabal._base.local_clusters import Address, backend_of, is_private, located
 from pabal._client.client_security import logs_in
 from pabal._http.server import HttpServer, is_loopback, lacks_login
 from pabal._http.settings import of_server
@@ -95,6 +95,7 @@ class Registry(Connected):
                 allowed_hosts=allowed_hosts,
                 settings=protection,
                 uses_cluster_login=uses_login,
+                serves_private_cluster=is_private(servers),
                 content_type="application/vnd.schemaregistry.v1+json",
             )
             self._url = parts.enter_context(server).url

@@ -17,6 +17,7 @@ from pabal import _core, errors
 from pabal._base.arguments import Connected
 from pabal._base.display import html_table
 from pabal._base.duration import Duration, seconds
+from pabal._base.local_clusters import is_private
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import ClientSecurity, logs_in
@@ -197,7 +198,12 @@ class Running(Connected):
             if lacks_login(protection, host, logs_in(clients.servers, clients.given)):
                 logins = ListedLogins(clients, self.id, lambda: self.url)
             server = HttpServer(
-                routes.all(), host=host, port=port, settings=protection, logins=logins
+                routes.all(),
+                host=host,
+                port=port,
+                settings=protection,
+                logins=logins,
+                serves_private_cluster=is_private(clients.servers),
             )
             self._url = stack.enter_context(server).url
         if address := metrics_address(settings["metrics_listener"]):
