@@ -5,9 +5,9 @@
 #include "controller/placement.h"
 #include "controller/placer.h"
 #include "metadata/image_records.h"
+#include "metadata/linked_topics.h"
 #include "metadata/links.h"
 #include "metadata/restores.h"
-#include "metadata/topic_pattern.h"
 
 namespace pabal::controller {
 namespace {
@@ -33,7 +33,7 @@ std::optional<std::int32_t> number_in(const ConfigMap& settings, std::string_vie
 
 bool matches(const std::string& expression, const std::string& topic) {
     const auto pattern = metadata::TopicPattern::parse(expression);
-    return pattern.ok() && pattern->matches(topic);
+    return pattern.ok() && metadata::chooses(*pattern, topic);
 }
 
 // Without this check, the right to create a topic would open every topic that the link may read.

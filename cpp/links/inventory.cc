@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "links/group_reader.h"
+#include "metadata/linked_topics.h"
 #include "metadata/links.h"
 #include "runtime/partitions/internal_topics.h"
 #include "security/text.h"
@@ -43,7 +44,8 @@ public:
             if (topic.internal || runtime::is_internal_topic(name)) continue;
             const auto link = metadata::TopicLink::of(*image, name);
             const bool is_linked = link.name == link_ && image->topic(name)->id == topic.id;
-            if (is_linked || (pattern.ok() && pattern->matches(name))) linked_.insert(name);
+            if (is_linked || (pattern.ok() && metadata::chooses(*pattern, name)))
+                linked_.insert(name);
             if (is_linked && link.is_copy()) continue;
             topics_[name].add("name", name);
             if (!is_linked) continue;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "metadata/cordon.h"
+#include "metadata/linked_topics.h"
 #include "runtime/partitions/internal_topics.h"
 
 namespace pabal::links {
@@ -100,7 +101,7 @@ std::string why_not_original(const metadata::TopicImage& copy, const SeenCluster
 }
 
 bool TopicPlanner::is_excluded(const std::string& topic) const {
-    return exclude_.ok() && exclude_->matches(topic);
+    return exclude_.ok() && metadata::chooses(*exclude_, topic);
 }
 
 std::vector<std::string> TopicPlanner::matching() const {
@@ -109,7 +110,8 @@ std::vector<std::string> TopicPlanner::matching() const {
     const auto pattern = metadata::TopicPattern::parse(link_.topics);
     for (const auto& [name, topic] : source_.topics) {
         if (topic.internal || runtime::is_internal_topic(name)) continue;
-        if (pattern.ok() && pattern->matches(name) && !is_excluded(name)) names.insert(name);
+        if (pattern.ok() && metadata::chooses(*pattern, name) && !is_excluded(name))
+            names.insert(name);
     }
     return {names.begin(), names.end()};
 }

@@ -14,6 +14,7 @@ from pabal._base.notices import log_once
 from pabal._base.real_time import monotonic
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import broker_settings
+from pabal._client.dead_letters.topics import with_letters
 from pabal._client.requests.kafka_nodes import why_mixed
 from pabal.admin._links.broker_status import Survey, survey
 from pabal.admin._links.session import Changes, LinkError, Session, listed
@@ -23,6 +24,7 @@ __all__ = [
     "Patterns",
     "alternatives",
     "change_link",
+    "chooses",
     "either",
     "is_wanted",
     "link_name",
@@ -106,12 +108,14 @@ def alternatives(pattern: str) -> list[str]:
     return [pattern] if may_nest else pattern.split("|")
 
 
+def chooses(pattern: str | None, topic: str) -> bool:
+    """Whether a pattern of topics applies to a topic, as in cpp/metadata/linked_topics.h."""
+    return any(_core.matches_topic_pattern(pattern or "", name) for name in with_letters(topic))
+
+
 def is_wanted(settings: Changes, topic: str) -> bool:
     """Whether the patterns of a link choose a topic."""
-    is_named, is_excluded = (
-        _core.matches_topic_pattern(settings.get(key) or "", topic) for key in ("topics", "exclude")
-    )
-    return is_named and not is_excluded
+    return chooses(settings.get("topics"), topic) and not chooses(settings.get("exclude"), topic)
 
 
 def either(one: str | None, other: str | None) -> str:

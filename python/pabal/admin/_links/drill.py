@@ -21,6 +21,7 @@ from pabal.admin._links.broker_status import (
     name_of,
     survey,
 )
+from pabal.admin._links.creation import chooses
 from pabal.admin._links.inventory import Inventory, SourceTopic, read_inventory
 from pabal.admin._links.lag import await_groups
 from pabal.admin._links.readers import programs_beyond, sinks_beyond
@@ -104,7 +105,7 @@ def _check_sources(
     settings, here = session.link(link), survey(session).topics
     promoted = memos.recall(settings, memos.PROMOTED)
     for topic in topics:
-        if not _core.matches_topic_pattern(settings.get("topics") or "", topic):
+        if not chooses(settings.get("topics"), topic):
             raise LinkError(f"topic {topic} no longer matches the link's topics: alter these first")
         there = inventory.moved.get(topic)
         if there is None:

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
-from pabal import _core
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import since_1970
 from pabal._client import requests
@@ -25,7 +24,7 @@ from pabal.admin._links.broker_status import (
     name_of,
     survey,
 )
-from pabal.admin._links.creation import change_link, either, new_link
+from pabal.admin._links.creation import change_link, either, is_wanted, new_link
 from pabal.admin._links.programs import forget_positions
 from pabal.admin._links.readers import programs_beyond
 from pabal.admin._links.reports import LostRecords
@@ -79,14 +78,12 @@ class WayBack:
     def _never_copied(self) -> list[str]:
         """The old source's topics that the link would have copied, had it gone on."""
         here = set(self.home.admin.topic_ids().values())
-        pattern, exclude = (self._settings.get(key) or "" for key in ("topics", "exclude"))
         return [
             name
             for name, topic_id in (self.old.admin.topic_ids().items() if self.is_all else ())
             if topic_id not in here
             and f"deleted.{name}" not in self._settings
-            and _core.matches_topic_pattern(pattern, name)
-            and not _core.matches_topic_pattern(exclude, name)
+            and is_wanted(self._settings, name)
         ]
 
     def _is_original(self, topic: str) -> bool:

@@ -17,6 +17,7 @@ from pabal._base.local_clusters import Address
 from pabal._base.notices import warn
 from pabal._base.real_time import monotonic
 from pabal._client import requests
+from pabal._client.dead_letters.topics import with_letters
 from pabal._client.requests.kafka_nodes import why_mixed
 from pabal.admin._links import memos, switching
 from pabal.admin._links.access import FOLLOWS_ACLS, copy_acls
@@ -307,6 +308,7 @@ class Link(Connected):
             given, before = [] if topics is None else _names(topics), survey(session)
             deleted = [topic for topic in given if f"deleted.{topic}" in settings]
             moved = before.topics_of(self.name, ["failed-over"])
+            given = _with_receipts(given, moved if truncate else ())
             drilled = self._drilled(before, None if topics is None else given) if truncate else []
             others = None if topics is None else sorted({*given} - {*deleted, *drilled})
             names = self._chosen(session, others, COPY_STATES)
@@ -659,7 +661,7 @@ class Link(Connected):
             return known
         names = _names(topics)
         self._check_among(names, known, "copy" if "copying" in states else "failed-over topic")
-        return names
+        return _with_receipts(names, known)
 
     def _check_among(self, names: Collection[str], known: Collection[str], what: str) -> None:
         if unknown := sorted({*names} - {*known}):
@@ -684,6 +686,11 @@ def _may_lose(save_to: Folder, *, discard: bool) -> bool:
     if flag(discard, "discard") and save_to is not None:
         raise TypeError("give either save_to or discard")
     return discard or save_to is not None
+
+
+def _with_receipts(names: Collection[str], known: Iterable[str]) -> list[str]:
+    """These topics, and those of the ``known`` ones that hold the receipts of their letters."""
+    return sorted({*names, *(one for one in known if not with_letters(one).isdisjoint(names))})
 
 
 def _names(topics: TopicName | Iterable[TopicName]) -> list[str]:
