@@ -1,5 +1,6 @@
 #include <pybind11/stl.h>
 
+#include "base/edit_distance.h"
 #include "bindings/bind.h"
 #include "bindings/value_error.h"
 #include "metadata/broker_config.h"
@@ -30,6 +31,7 @@ void bind_properties(py::module_& module) {
         or_value_error(metadata::BrokerConfig::parse(settings));
     });
     module.def("meant_setting", &metadata::meant_setting, py::arg("name"));
+    module.def("edit_distance", &edit_distance);
     // Both return whether the setting is refused, and its consequence if it has one.
     module.def("review_file_setting", [](std::string_view name, std::string_view value) {
         return review_pair(metadata::review_file_setting(name, value));

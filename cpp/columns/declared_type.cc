@@ -34,31 +34,34 @@ std::optional<std::int64_t> parse_period(std::string_view text) {
     return parse_timestamp(std::string(text).append(beginning.substr(text.size())));
 }
 
-TypedRank instant_rank(const JsonValue& value, const DeclaredType& beside) {
+// A date or a timestamp. One without a zone has the rank that it would have in UTC.
+struct Moment {
+    TypedRank rank;
+    bool has_zone = false;
+};
+
+Moment moment_in(std::string_view text) {
+    const auto time = parse_timestamp(text);
+    return {with_nanoseconds(time, text), time && has_offset(text)};
+}
+
+Moment moment_of(const JsonValue& value) {
     const std::string_view text = value.content;
     const bool is_declared = value.type != nullptr && value.type->kind == Kind::timestamp;
+    const bool declares_zone = is_declared && !value.type->is_local;
     if (value.kind == JsonValue::number) {
         const auto microseconds = is_declared ? parse_scaled(text, 3) : std::nullopt;
-        return microseconds ? TypedRank(Int128{microseconds->value} * 1000) : std::nullopt;
+        if (!microseconds) return {};
+        return {Int128{microseconds->value} * 1000, declares_zone};
     }
     auto time = parse_timestamp(text);
     if (!time) time = parse_period(text);
-    if (!time || is_infinite(*time) || is_declared) return with_nanoseconds(time, text);
-    if (has_offset(text)) {
-        // A column without a zone is kept as if it were in UTC, which fits no other offset.
-        const bool fits = !beside.is_local || text.ends_with('Z') || text.ends_with("+00:00");
-        return fits ? with_nanoseconds(time, text) : std::nullopt;
-    }
-    if (!beside.zone) return std::nullopt;
-    const TimeZone::Offsets offsets = beside.zone->offsets_of(TimeZone().reading_at(*time));
-    if (offsets.before != offsets.after) return std::nullopt;
-    return with_nanoseconds(Int128{*time} - offsets.before - beside.fixed_offset, text);
+    return {with_nanoseconds(time, text), is_declared ? declares_zone : has_offset(text)};
 }
 
-TypedRank typed_rank(const JsonValue& value, const DeclaredType& type) {
+TypedRank typed_rank(const JsonValue& value, Kind kind) {
     const std::string_view text = value.content;
-    if (type.kind == Kind::time) return with_nanoseconds(parse_time(text), text);
-    if (type.kind != Kind::duration) return instant_rank(value, type);
+    if (kind == Kind::time) return with_nanoseconds(parse_time(text), text);
     if (!spells_number(value)) return with_nanoseconds(parse_duration(text), "");
     const auto nanoseconds = parse_scaled(text, 9);
     return nanoseconds ? TypedRank(nanoseconds->value) : std::nullopt;
@@ -68,12 +71,34 @@ std::partial_ordering order_of_ranks(TypedRank left, TypedRank right) {
     return left && right ? *left <=> *right : std::partial_ordering::unordered;
 }
 
-std::optional<std::partial_ordering> order_if_times(std::string_view left, std::string_view right) {
+std::partial_ordering order_of_moments(Moment left, Moment right, LocalZone* zone) {
+    constexpr std::int64_t second = 1'000'000'000;
+    constexpr Int128 day = Int128{microseconds_per_day} * 1000;
+    if (left.rank && right.rank && left.has_zone != right.has_zone) {
+        // No zone changes the order of times that are a day apart, or that of "infinity".
+        if (const Int128 gap = *left.rank - *right.rank; gap > -day && gap < day) {
+            Int128& local = *(left.has_zone ? right : left).rank;
+            const bool is_end = is_infinite(static_cast<std::int64_t>(local / 1000));
+            const auto reading = static_cast<std::int64_t>(local / second);
+            const auto offset = is_end ? std::optional<std::int64_t>(0) : zone->offset_of(reading);
+            if (!offset) return std::partial_ordering::unordered;
+            local -= Int128{*offset} * second;
+        }
+    }
+    return order_of_ranks(left.rank, right.rank);
+}
+
+std::optional<std::partial_ordering> order_if_times(std::string_view left, std::string_view right,
+                                                    LocalZone* zone) {
     if (left.size() < 5 || (left[2] != ':' && left[4] != '-')) return std::nullopt;
-    const auto parse = left[2] == ':' ? parse_time : parse_timestamp;
-    const auto order =
-        order_of_ranks(with_nanoseconds(parse(left), left), with_nanoseconds(parse(right), right));
-    return order == std::partial_ordering::unordered ? std::nullopt : std::optional(order);
+    if (left[2] == ':') {
+        const TypedRank one = with_nanoseconds(parse_time(left), left);
+        const TypedRank other = with_nanoseconds(parse_time(right), right);
+        return one && other ? std::optional(order_of_ranks(one, other)) : std::nullopt;
+    }
+    const Moment one = moment_in(left), other = moment_in(right);
+    if (!one.rank || !other.rank) return std::nullopt;
+    return order_of_moments(one, other, zone);
 }
 
 // Returns the type that says more about how to compare, if either value has one.
@@ -102,12 +127,6 @@ DeclaredType DeclaredType::of(const Field& field) {
     DeclaredType type{.name = field.name, .kind = from.kind, .is_local = from.form == Form::local};
     type.is_float32 = from.form == Form::float32;
     type.is_int16 = from.form == Form::int16;
-    if (const auto midnight = parse_timestamp("1970-01-01T00:00" + from.zone)) {
-        type.fixed_offset = -*midnight;
-    } else {
-        const auto named = TimeZone::named(from.zone);
-        type.zone = named ? std::optional(named.value()) : std::nullopt;
-    }
     Arena arena;
     for (const std::string& choice : field.choices) {
         JsonCursor cursor(choice);
@@ -134,7 +153,8 @@ JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue pa
     return part;
 }
 
-std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right) {
+std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right,
+                                                   LocalZone* zone) {
     if (left.kind == JsonValue::number && right.kind == JsonValue::number) {
         if (is_same_float32(left, right) || is_same_float32(right, left))
             return std::partial_ordering::equivalent;
@@ -144,17 +164,17 @@ std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const 
     if (type == nullptr || std::max(left.kind, right.kind) != JsonValue::text) return std::nullopt;
     switch (type->kind) {
         case Kind::date:
+        case Kind::timestamp: return order_of_moments(moment_of(left), moment_of(right), zone);
         case Kind::time:
-        case Kind::timestamp:
         case Kind::duration:
-            return order_of_ranks(typed_rank(left, *type), typed_rank(right, *type));
+            return order_of_ranks(typed_rank(left, type->kind), typed_rank(right, type->kind));
         case Kind::decimal:
             if (!spells_number(left) || !spells_number(right))
                 return std::partial_ordering::unordered;
             return order_of_numbers(left.content, right.content);
         case Kind::text:
         case Kind::bytes: break;
-        default: return order_if_times(left.content, right.content);
+        default: return order_if_times(left.content, right.content, zone);
     }
     if (left.kind != right.kind) return std::nullopt;
     if (type->categories.empty()) return left.content <=> right.content;

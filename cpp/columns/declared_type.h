@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "columns/json_value.h"
-#include "columns/time_zone.h"
+#include "columns/local_zone.h"
 #include "columns/type.h"
 
 namespace pabal::columns {
@@ -26,11 +26,9 @@ struct DeclaredType {
 
     std::string name;
     Kind kind = Kind::null;  // Null if the values decide.
-    bool is_local = false;
+    bool is_local = false;   // Its timestamps have no zone.
     bool is_float32 = false;
-    bool is_int16 = false;                      // Each value is a 32-bit float too.
-    std::optional<TimeZone> zone = TimeZone();  // Empty if this machine does not know it.
-    std::int64_t fixed_offset = 0;              // Microseconds, for a zone such as "+05:30".
+    bool is_int16 = false;  // Each value is a 32-bit float too.
     std::vector<std::string> categories;
     std::vector<DeclaredType> fields;
 };
@@ -52,7 +50,9 @@ inline double as_float32(double value) {
 JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue part);
 
 // Compares two values by the type of either. Fields without a declared type are times if both
-// values spell one. Returns nothing if `order_of` has to decide.
-std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right);
+// values spell one. A time without a zone is in `zone` beside one that has a zone. Returns nothing
+// if `order_of` has to decide.
+std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right,
+                                                   LocalZone* zone);
 
 }  // namespace pabal::columns

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "columns/append.h"
 #include "columns/decimals.h"
+#include "columns/epoch_units.h"
 #include "columns/exact_values.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
@@ -99,8 +100,7 @@ bool begins_number(char c) {
 
 // Returns the unit that a number seems to have if milliseconds give this time; null if they fit.
 const char* likelier_unit(std::int64_t timestamp, bool is_used) {
-    // The seconds of the years 2001 to 2286 land in January to April 1970.
-    if (timestamp >= 1'000'000'000'000 && timestamp < 10'000'000'000'000) return "seconds";
+    if (in_seconds.has(timestamp / 1000)) return "seconds";
     // The years 1 to 9999, with some days to spare for time zones and the Julian calendar.
     const bool is_usual =
         timestamp > -719'166 * microseconds_per_day && timestamp < 2'932'898 * microseconds_per_day;

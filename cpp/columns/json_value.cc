@@ -18,6 +18,11 @@ bool spells_number(const JsonValue& value) {
     return cursor.read_number(&number) && number.text.size() == value.content.size();
 }
 
+bool has_nan(const JsonValue& left, const JsonValue& right) {
+    return (left.content == "NaN" || right.content == "NaN") && spells_number(left) &&
+           spells_number(right);
+}
+
 JsonValue JsonValue::of(std::int64_t integer, Arena* arena) {
     char* const digits = arena->allocate(max_number_bytes);
     return {number, {digits, write_integer(digits, integer)}};
@@ -52,7 +57,7 @@ std::partial_ordering order_of(JsonValue left, JsonValue right) {
     return left.content <=> right.content;
 }
 
-JsonValue contains(JsonValue whole, JsonValue part, Arena* arena) {
+JsonValue contains(JsonValue whole, JsonValue part, Arena* arena, LocalZone* zone) {
     if (part.kind > JsonValue::text) return {JsonValue::incomparable, {}};
     const std::string_view all = whole.content, sought = part.content;
     if (whole.kind <= JsonValue::text) {
@@ -65,9 +70,10 @@ JsonValue contains(JsonValue whole, JsonValue part, Arena* arena) {
         if (whole.kind == JsonValue::object) item = {JsonValue::text, name};
         if (item.kind == JsonValue::null) return;
         const std::partial_ordering order =
-            order_by_type(typed_part(whole, "item", item), part).value_or(order_of(item, part));
+            order_by_type(typed_part(whole, "item", item), part, zone)
+                .value_or(order_of(item, part));
         is_found |= order == 0;
-        is_certain &= order != std::partial_ordering::unordered;
+        is_certain &= order != std::partial_ordering::unordered || has_nan(item, part);
     });
     if (!is_found && !is_certain) return {JsonValue::incomparable, {}};
     return JsonValue::of(is_found);
@@ -76,6 +82,7 @@ JsonValue contains(JsonValue whole, JsonValue part, Arena* arena) {
 JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* arena) {
     constexpr JsonValue failure{JsonValue::incomparable, {}};
     if (!spells_number(left) || !spells_number(right)) return failure;
+    if (has_nan(left, right)) return {JsonValue::number, "NaN"};
     for (const DeclaredType* type : {left.type, right.type}) {
         if (type == nullptr || type->kind != Kind::decimal) continue;
         const auto a = parse_decimal(left.content), b = parse_decimal(right.content);

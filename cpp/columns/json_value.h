@@ -12,6 +12,7 @@
 namespace pabal::columns {
 
 struct DeclaredType;
+class LocalZone;
 
 struct JsonValue {
     // The kinds from `null` on have no content. Of two such operands, the later one is the result.
@@ -50,10 +51,12 @@ bool for_each_part(std::string_view container, Arena* arena, Visit visit) {
 
 // Returns true for a number, and for a text that is one in JSON.
 bool spells_number(const JsonValue& value);
+// Returns true for two numbers of which one is NaN. They have no order, but that is no mistake.
+bool has_nan(const JsonValue& left, const JsonValue& right);
 // Compares two values with content. Beside a number or a boolean, a text that spells one is one.
 std::partial_ordering order_of(JsonValue left, JsonValue right);
 // Looks for a part of a text, an item of a list, or the name of a member.
-JsonValue contains(JsonValue whole, JsonValue part, Arena* arena);
+JsonValue contains(JsonValue whole, JsonValue part, Arena* arena, LocalZone* zone);
 // Applies + - * / or %. Integers and declared decimals stay exact, and are incomparable beyond 64
 // bits and 38 digits.
 JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* arena);

@@ -5,7 +5,6 @@
 #include <deque>
 #include <functional>
 #include <ranges>
-#include <type_traits>
 
 #include "base/base64.h"
 #include "columns/json_value.h"
@@ -44,16 +43,17 @@ struct SoughtName {
     bool is_header = false;
     bool is_awaited = true;  // It counts in `unseen_count_`.
     bool is_seen = false;
-    bool has_text = false;
     std::uint64_t miss_count = 0;
     std::vector<std::string> others;
 };
 
-// A name such as `offset`, which means a field from the first record on that has one.
+// A name such as `offset`, which means a field if the rows have one. A row is a record with an
+// object as its value, so a tombstone says nothing about the name.
 struct SharedName {
     std::string name;
-    bool is_field = false;
-    bool was_lacking = false;
+    bool is_field = false;    // A row has had the field.
+    bool is_part = false;     // A row has lacked it.
+    bool was_needed = false;  // The meaning has decided a record that came before the first row.
     std::vector<std::size_t> sought;  // The names that are looked for only if it is a field.
 };
 
@@ -82,7 +82,6 @@ public:
         for (SharedName& one : shared_) look_for_field(&one);
         const JsonValue result = evaluate(root_);
         if (result.kind == JsonValue::encoded) return Verdict::encoded;
-        for (SharedName& one : shared_) one.was_lacking |= !one.is_field;
         if (result.kind == JsonValue::undecodable) return Verdict::undecodable;
         if (result.kind == JsonValue::null || result.is(false)) return Verdict::no;
         return result.is(true) ? Verdict::yes : Verdict::incomparable;
@@ -101,18 +100,10 @@ public:
         return found;
     }
 
-    std::vector<std::string> text_fields() const override {
-        std::vector<std::string> names;
-        for (const SoughtName& one : sought_) {
-            if (one.has_text) names.push_back(one.name);
-        }
-        return names;
-    }
-
-    std::vector<std::string> late_fields() const override {
+    std::vector<std::string> ambiguous_names() const override {
         std::vector<std::string> names;
         for (const SharedName& one : shared_) {
-            if (one.is_field && one.was_lacking) names.push_back(one.name);
+            if (one.is_field && (one.is_part || one.was_needed)) names.push_back(one.name);
         }
         return names;
     }
@@ -121,6 +112,7 @@ public:
 
 private:
     using enum FilterFunction;
+    static constexpr std::string_view value_id_header = "__value_schema_id";
     static constexpr JsonValue mismatch{JsonValue::incomparable, {}};
 
     [[gnu::cold]] Status compile(const Expression& from, FilterTerm* term) {
@@ -134,7 +126,8 @@ private:
             return Error{ErrorCode::invalid_request, "cannot compute " + from.function};
         term->function = function;
         term->text = *written;
-        if (from.type.kind == Kind::timestamp) term->type = &timestamp_type_;
+        if (from.type.kind == Kind::timestamp)
+            term->type = from.type.form == Form::local ? &local_type_ : &timestamp_type_;
         if (from.type.kind == Kind::real) term->type = DeclaredType::float64();
         if (function == member || function == if_field) field_names_.push_back(term->text);
         if (function == matches) {
@@ -171,8 +164,11 @@ private:
     }
 
     void look_for_field(SharedName* shared) {
-        if (shared->is_field || !has_field(shared->name)) return;
-        shared->is_field = true;
+        if (!has_field(*shared)) {
+            shared->is_part = shared->is_part || is_row();
+            return;
+        }
+        if (std::exchange(shared->is_field, true)) return;
         for (const std::size_t index : shared->sought)
             unseen_count_ += !std::exchange(sought_[index].is_awaited, true);
         document_ = {};  // It was read without the members that serve as hints.
@@ -193,9 +189,16 @@ private:
         return typed_part({.type = record_->declared}, term.text, found.value_or(JsonValue()));
     }
 
+    JsonValue field_or_part(const FilterTerm& term) {
+        SharedName& shared = shared_[term.sought];
+        const JsonValue result = evaluate(term.operands[shared.is_field ? 0 : 1]);
+        if (!(shared.is_field || shared.is_part || shared.was_needed))
+            shared.was_needed = result.is(true) != evaluate(term.operands[0]).is(true);
+        return result;
+    }
+
     JsonValue compute(const FilterTerm& term) {
-        if (term.function == if_field)
-            return evaluate(term.operands[shared_[term.sought].is_field ? 0 : 1]);
+        if (term.function == if_field) return field_or_part(term);
         JsonValue left = evaluate(term.operands[0]);
         if (term.function == fill_null)
             return left.kind == JsonValue::null ? filling(left, evaluate(term.operands[1])) : left;
@@ -207,7 +210,7 @@ private:
         const JsonValue right = evaluate(term.operands[1]);
         if (const auto worse = std::max(left.kind, right.kind); worse >= JsonValue::null)
             return {worse, {}};
-        if (term.function == contains) return columns::contains(left, right, &arena_);
+        if (term.function == contains) return columns::contains(left, right, &arena_, &zone_);
         if (term.function == calculate)
             return columns::calculate(term.text[0], left, right, &arena_);
         if (term.function >= starts_with) {
@@ -219,9 +222,10 @@ private:
         return compare(term.function, left, right);
     }
 
-    static JsonValue compare(FilterFunction function, JsonValue left, const JsonValue& right) {
+    JsonValue compare(FilterFunction function, JsonValue left, const JsonValue& right) {
         constexpr auto unordered = std::partial_ordering::unordered;
-        std::optional<std::partial_ordering> order = order_by_type(left, right);
+        std::optional<std::partial_ordering> order = order_by_type(left, right, &zone_);
+        if (order == unordered && has_nan(left, right)) return JsonValue::of(function == not_equal);
         if (order == unordered && std::max(left.kind, right.kind) == JsonValue::text) {
             // An unknown category is another value, but a text that is no time is a mistake.
             const Kind kind = (left.type != nullptr ? left : right).type->kind;
@@ -235,18 +239,29 @@ private:
         if (!order) order = order_of(left, right);
         if (function == not_equal && std::min(left.kind, right.kind) <= JsonValue::text)
             return JsonValue::of(*order != 0);
-        if (order == unordered) return mismatch;
+        if (order == unordered) return has_nan(left, right) ? JsonValue::of(false) : mismatch;
         return JsonValue::of(*order == 0 ? function != less : *order < 0 && function != equal);
     }
 
-    bool has_field(std::string_view name) {
+    std::string_view value_content() const {
+        return record_->decoded_value.value_or(record_->value.value_or(""));
+    }
+
+    bool has_field(const SharedName& shared) {
+        const std::string_view name = shared.name, content = value_content();
         if (record_->declared != nullptr && record_->declared->find(name) != nullptr) return true;
-        const std::string_view content =
-            record_->decoded_value.value_or(record_->value.value_or(""));
         // The search spares most records the parsing.
-        return memmem(content.data(), content.size(), name.data(), name.size()) != nullptr &&
+        return (shared.is_field ||
+                memmem(content.data(), content.size(), name.data(), name.size()) != nullptr) &&
                parse(content).kind == JsonValue::object &&
                std::ranges::count(members_, name, &Member::first) > 0;
+    }
+
+    // The declared type of a value with a schema's id says which fields it has.
+    bool is_row() {
+        const JsonValue value = decoded(record_->value, record_->decoded_value, value_id_header);
+        return value.kind == JsonValue::encoded ||
+               (value.kind == JsonValue::text && parse(value.content).kind == JsonValue::object);
     }
 
     static JsonValue with_type(JsonValue untyped, const DeclaredType* type) {
@@ -275,7 +290,7 @@ private:
             case value: return as_text(record_->value);
             case decoded_key: return decoded(record_->key, record_->decoded_key, "__key_schema_id");
             case decoded_value:
-                return decoded(record_->value, record_->decoded_value, "__value_schema_id");
+                return decoded(record_->value, record_->decoded_value, value_id_header);
             case header: return as_text(look_up(term, record_->headers).value_or(std::nullopt));
             case has_header: return JsonValue::of(look_up(term, record_->headers).has_value());
             case all:
@@ -427,8 +442,6 @@ private:
             if (name != term.text) continue;
             stop_awaiting(&sought);
             sought.is_seen = true;
-            if constexpr (std::is_same_v<T, JsonValue>)
-                sought.has_text |= entry.kind == JsonValue::text || entry.kind == JsonValue::list;
             return std::make_optional(entry);
         }
         if (sought.is_awaited && (++sought.miss_count <= 100 || has_new_names_)) {
@@ -451,6 +464,8 @@ private:
 
     const bool has_registry_;
     const DeclaredType timestamp_type_{.kind = Kind::timestamp};
+    const DeclaredType local_type_{.kind = Kind::timestamp, .is_local = true};
+    LocalZone zone_;
     bool reads_headers_;
     FilterTerm root_;
     std::vector<SharedName> shared_;

@@ -48,10 +48,8 @@ public:
     virtual ~RecordFilter() = default;
     virtual Verdict judge(const FilteredRecord& record) = 0;
     virtual std::vector<Unseen> unseen(bool of_headers) const = 0;
-    // Returns the sought fields that have held a text or a list.
-    virtual std::vector<std::string> text_fields() const = 0;
-    // Returns the names of `if_field` terms that a record had only after others were judged.
-    virtual std::vector<std::string> late_fields() const = 0;
+    // Returns the names of `if_field` terms that were a field in only some records.
+    virtual std::vector<std::string> ambiguous_names() const = 0;
     // Returns false if `judge` does not need `FilteredRecord::headers`.
     virtual bool reads_headers() const = 0;
 };

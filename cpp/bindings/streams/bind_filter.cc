@@ -47,10 +47,9 @@ public:
     }
 
     std::int64_t encoded_count() const { return encoded_count_; }
-    std::int64_t decided_count() const { return decided_count_; }
     Position first_undecodable() const { return first_undecodable_; }
-    std::vector<std::string> text_fields() const { return filter_->text_fields(); }
-    std::vector<std::string> late_fields() const { return filter_->late_fields(); }
+    Position first_incomparable() const { return first_incomparable_; }
+    std::vector<std::string> ambiguous_names() const { return filter_->ambiguous_names(); }
 
     // Returns the numbers of incomparable and undecodable records, and the unseen names.
     py::tuple findings() const {
@@ -131,8 +130,8 @@ private:
             filter_->judge({*batch.topic, batch.partition.value(), parts.offset, parts.timestamp,
                             part(parts.key, parts.key_size), part(parts.value, parts.value_size),
                             headers_, key, value, &declared.type});
-        incomparable_count_ += verdict == Verdict::incomparable;
-        decided_count_ += verdict == Verdict::yes || verdict == Verdict::no;
+        if (verdict == Verdict::incomparable && incomparable_count_++ == 0)
+            first_incomparable_.emplace(batch.partition.value(), parts.offset);
         if (verdict == Verdict::undecodable && undecodable_count_++ == 0)
             first_undecodable_.emplace(batch.partition.value(), parts.offset);
         return verdict;
@@ -149,7 +148,7 @@ private:
     std::vector<std::pair<std::string_view, Part>> headers_;
     std::int64_t incomparable_count_ = 0;
     std::int64_t undecodable_count_ = 0;
-    std::int64_t decided_count_ = 0;
+    Position first_incomparable_;
     Position first_undecodable_;
 };
 
@@ -162,10 +161,9 @@ void bind_filter(py::module_& module) {
     py::class_<FilteringSieve, RecordSieve>(module, "FilteringSieve")
         .def(py::init<py::handle, bool, std::vector<std::string>, py::object>())
         .def_property_readonly("encoded_count", &FilteringSieve::encoded_count)
-        .def_property_readonly("decided_count", &FilteringSieve::decided_count)
+        .def_property_readonly("first_incomparable", &FilteringSieve::first_incomparable)
         .def_property_readonly("first_undecodable", &FilteringSieve::first_undecodable)
-        .def("text_fields", &FilteringSieve::text_fields)
-        .def("late_fields", &FilteringSieve::late_fields)
+        .def("ambiguous_names", &FilteringSieve::ambiguous_names)
         .def("matches", &FilteringSieve::matches, py::arg("record"), py::arg("key"),
              py::arg("value"))
         .def("findings", &FilteringSieve::findings);

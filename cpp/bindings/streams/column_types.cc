@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "bindings/released.h"
+#include "columns/epoch_units.h"
 
 namespace py = pybind11;
 
@@ -84,6 +85,12 @@ columns::Format format_from(py::handle format) {
 void bind_column_types(py::module_& module) {
     module.def("type_text", [](py::handle type) { return text(type_from(type)); });
     module.def("type_name", [](py::handle type) { return name_of(type_from(type)); });
+    module.def("other_epoch_units", [] {
+        py::dict units;
+        for (const columns::EpochUnit& unit : columns::other_epoch_units)
+            units[py::cast(unit.name)] = py::make_tuple(unit.begin, unit.end);
+        return units;
+    });
     module.def("type_named", [](std::string_view name) {
         const auto type = columns::type_named(name);
         return type ? type_object(*type) : py::none();

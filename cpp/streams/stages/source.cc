@@ -10,6 +10,7 @@
 #include "base/plural.h"
 #include "columns/append.h"
 #include "columns/envelope_reader.h"
+#include "columns/epoch_units.h"
 #include "columns/headers.h"
 #include "columns/json_cursor.h"
 #include "columns/json_reader.h"
@@ -26,10 +27,6 @@ namespace {
 constexpr Duration furthest_future = Duration::seconds(3600);
 // About 30,000 years, in milliseconds. Sums of such times cannot overflow.
 constexpr std::int64_t widest_timestamp = 1'000'000'000'000'000;
-// Dates since 2000 in other units, which `Topic.write` refuses too.
-constexpr std::int64_t earliest_seconds = 946'684'800;
-constexpr std::int64_t latest_seconds = 4'102'444'800;
-constexpr std::int64_t earliest_microseconds = 100'000'000'000'000;
 
 Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
@@ -469,9 +466,9 @@ private:
         Time first = times_.at(partition).seen();
         for (std::uint32_t row = 0; row < rows.row_count && !context_.error; ++row) {
             const std::int64_t number = times[row] / 1000;
-            const bool is_seconds = number >= earliest_seconds && number < latest_seconds;
-            const bool are_small = first != no_time && first < clamped_time(latest_seconds);
-            if (is_seconds ? !are_small : number >= earliest_microseconds) {
+            const bool is_seconds = columns::in_seconds.has(number);
+            const bool are_small = first != no_time && first / 1000 < columns::in_seconds.end;
+            if (is_seconds ? !are_small : number >= columns::in_microseconds.begin) {
                 const std::string time = time_ ? text(*source_.time) : "column";
                 refuse_time(row,
                             fmt::format("a time looks like {} since 1970, not milliseconds; name "

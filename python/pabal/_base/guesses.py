@@ -24,6 +24,7 @@ __all__ = [
 
 
 _MOST_TYPOS = 2
+_LONGEST_NAME = 256  # The time of a comparison grows with the product of the lengths.
 _OPERATORS = {"__getitem__": "is not subscriptable", "__contains__": "does not support 'in'"}
 
 
@@ -35,9 +36,8 @@ def nearest(name: str, known: Iterable[str], likeness: float = 0.6) -> str | Non
     >>> nearest("order", ["orders", "payments"])
     'orders'
     """
-    from difflib import get_close_matches  # Slow to import, and needed only after a mistake.
-
-    return next(iter(get_close_matches(name, sorted(known), 1, likeness)), None)
+    best = max(((_likeness(name, other), other) for other in known), default=None)
+    return best[1] if best and best[0] >= likeness else None
 
 
 def did_you_mean(name: str, known: Iterable[str], likeness: float = 0.6) -> str:
@@ -83,15 +83,25 @@ def _is_typo(name: str, other: str) -> bool:
     if name in (f"{other}d", f"{other}ed"):
         return False
     is_alike = name[:1].lower() == other[:1].lower() or sorted(name) == sorted(other)
-    return _differences(name, other) <= (_MOST_TYPOS if is_alike else 1)
+    return _edit_distance(name.lower(), other.lower()) <= (_MOST_TYPOS if is_alike else 1)
 
 
-def _differences(one: str, other: str) -> int:
-    """The number of letters to add, remove or replace."""
-    from difflib import SequenceMatcher
+def _likeness(one: str, other: str) -> float:
+    """Return the share of their letters that two names have in common, from 0 to 1."""
+    sizes = len(_encoded(one)), len(_encoded(other))
+    # A letter that only one name has counts once, and a replaced one in both names.
+    differing = 2 * _edit_distance(one, other) - abs(sizes[0] - sizes[1])
+    return 1 - differing / (sum(sizes) or 1)
 
-    edits = SequenceMatcher(None, one.lower(), other.lower()).get_opcodes()
-    return sum(max(i2 - i1, j2 - j1) for kind, i1, i2, j1, j2 in edits if kind != "equal")
+
+def _edit_distance(one: str, other: str) -> int:
+    from pabal import _core
+
+    return _core.edit_distance(_encoded(one), _encoded(other))
+
+
+def _encoded(name: str) -> bytes:
+    return name[:_LONGEST_NAME].encode(errors="replace")
 
 
 def refuse_keyword(function: str, name: str, known: Collection[str]) -> NoReturn:

@@ -12,12 +12,14 @@ from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from typing import Literal
 
+from pabal import _core
 from pabal._base.arguments import INT64, InvalidTextError, timestamp, whole
 from pabal._base.duration import duration_in
 from pabal._base.real_time import since_1970
 
 __all__ = [
     "ALL_TIMES",
+    "OTHER_UNITS",
     "Bound",
     "Position",
     "bound",
@@ -35,8 +37,8 @@ Position = Literal["earliest", "latest"] | int | str | date | timedelta
 Bound = Literal["earliest", "latest"] | int | datetime
 
 ALL_TIMES = range(-INT64 - 1, INT64 + 1)
-# Times since 2001 in seconds and in milliseconds, without round numbers that mean no limit.
-_LIKE_TIMES = (range(10**9 + 1, 2**31 - 1), range(10**12 + 1, 4 * 10**12))
+# The numbers that are dates of our time in other units than milliseconds since 1970.
+OTHER_UNITS = {unit: range(*ends) for unit, ends in _core.other_epoch_units().items()}
 _FORMS = (
     '"earliest", "latest", an offset, a time such as "2026-11-21T10:00:00Z", or a duration '
     'before now such as "30s", "5m", "1h" or "7d"'
@@ -170,7 +172,7 @@ def offsets_at[P](
         found = look_up(timestamp(place))
         wanted = {one: ends[one] if at < 0 else at for one, at in found.items()}
     elif isinstance(place, int):
-        if any(place in span for span in _LIKE_TIMES) and all(place > at for at in ends.values()):
+        if _is_like_time(place) and all(place > at for at in ends.values()):
             raise ValueError(
                 f"{place} is beyond the last offset, and looks like a time; a number here is an "
                 "offset, so pass a datetime, or a text such as 2026-11-21T10:00:00Z"
@@ -179,6 +181,12 @@ def offsets_at[P](
     else:
         wanted = {one: starts[one] if place == "earliest" else ends[one] for one in starts}
     return {one: min(max(wanted[one], starts[one]), ends[one]) for one in starts if one in wanted}
+
+
+def _is_like_time(offset: int) -> bool:
+    """Round numbers such as ``10**9`` and ``2**31 - 1`` are how programs say "no limit"."""
+    is_round = any(n.bit_count() == 1 or len(str(n).rstrip("0")) == 1 for n in (offset, offset + 1))
+    return not is_round and any(n in OTHER_UNITS["seconds"] for n in (offset, offset // 1000))
 
 
 def parse_time(text: str, zone: tzinfo | None = None) -> datetime:

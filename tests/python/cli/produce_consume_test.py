@@ -205,7 +205,7 @@ def test_other_lines_with_brackets_are_sent(run, pabal_topic, line):
 def test_a_filter_fails_the_command_unless_it_may_skip(run, pabal_topic):
     pabal_topic.write([{"n": 2}, {"n": "many"}, {"m": 3}], partition=0)
     line = f"consume {pabal_topic.name} --where"
-    assert "cannot judge" in run(f"{line} n>1", status=1)
+    assert "cannot judge offset 1" in run(f"{line} n>1", status=1)
     assert run(f"{line} n>1 --on-error skip") == '{"n":2}\n'
     assert "has the field 'k'" in run(f"{line} k>1 --on-error skip", status=1)
     assert "has the field 'k'" in run(f"{line} k!=1 --follow", status=1)

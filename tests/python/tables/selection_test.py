@@ -37,8 +37,9 @@ SIGNS = {"==": "eq", "!=": "ne", "<": "lt", "<=": "le", ">": "gt", ">=": "ge"}
 
 def spellings(value: Any) -> list[str]:
     if isinstance(value, datetime):
-        zoned = [value.astimezone(timezone(timedelta(hours=9)))] if value.tzinfo else []
-        return [f"'{at}'" for at in (value.isoformat(), value.replace(tzinfo=None), *zoned)]
+        local = value.astimezone()
+        others = local.replace(tzinfo=None), local.astimezone(timezone(timedelta(hours=9)))
+        return [f"'{at}'" for at in (value.isoformat(), *others)]
     if isinstance(value, Decimal):
         return [str(value), f"'{float(value)}'"]
     if isinstance(value, timedelta):
@@ -84,9 +85,9 @@ def test_times_of_other_producers_are_compared_as_times(cluster: Cluster, topic:
     topic.write([{"at": "2024-01-01T18:00:00+09:00"}, {"at": "2024-01-01T15:00:00Z"}])
     visits = [{"at": TIMES[index].replace(tzinfo=UTC), "key": 1} for index in (1, 3)]
     topic.write(visits, value_serializer=avro)
-    for where, offsets in ("at > '2024-01-01 12:00'", [1, 3]), ("at == '2024-01-01 09:00'", [0, 2]):
-        assert [row.offset for row in topic.read(where)] == offsets
-        assert [row.offset for row in topic.wait_for(where=where)] == offsets
+    for where, found in ("at > '2024-01-01 12:00Z'", [1, 3]), ("at == '2024-01-01 09:00Z'", [0, 2]):
+        assert [row.offset for row in topic.read(where)] == found
+        assert [row.offset for row in topic.wait_for(where=where)] == found
     assert topic.count("value.key == 1") == 2
 
 
@@ -102,14 +103,12 @@ def test_a_filter_sees_the_default_of_a_new_field(cluster: Cluster, topic: Topic
 
 def test_types_apply_within_lists_structures_and_sums(topic: Topic) -> None:
     topic.write({"trip": {"stops": VALUES["berlin"]}, "price": Decimal("0.10"), "at": TIMES[1]})
-    assert topic.count("trip.stops[1] == '2024-01-01 09:00' and '2024-01-01 15:00' in trip.stops")
+    assert topic.count("trip.stops[1] == '2024-01-01 08:00Z' and '2024-01-01 14:00Z' in trip.stops")
     assert topic.count("price * 3 == 0.3 and '2024-01' < at < '2025' and at < _timestamp")
     assert topic.count("at != ''") == 1
-    for doubtful in ("at != 'noon'", "at > '2020-01-01T00:00+09:00'", "at > 2020"):
+    for doubtful in ("at != 'noon'", "at > 2020"):
         with pytest.raises(ValueError, match="unexpected type"):
             topic.count(doubtful)
-    with pytest.raises(ValueError, match="ambiguous time"):
-        topic.count("trip.stops[0] < '2024-10-27 02:30'")
 
 
 @pytest.mark.parametrize("name", ["key", "offset", "partition", "timestamp"])

@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping
-from difflib import get_close_matches
 from pathlib import Path
 
 from pabal import _core
+from pabal._base.guesses import nearest
 from pabal._cli.container.listeners import PROTOCOL_MAP, listeners_in, protocols_of
 from pabal._protocol.properties import read_text
 from pabal.config import BROKER
@@ -178,9 +178,8 @@ def _refuse_lost_restriction(variable: str, value: str, properties: Mapping[str,
     is_for_listener = words[0].startswith("listener")
     for start in range(len(words) if is_for_listener else 1):
         name = ".".join(words[start:])
-        for meant in get_close_matches(name, [*BROKER, *_SECRET_FILES, *_RESTRICTIONS], 1, 0.8):
-            if meant not in _RESTRICTIONS:
-                continue
+        meant = nearest(name, [*BROKER, *_SECRET_FILES, *_RESTRICTIONS], 0.8)
+        if meant in _RESTRICTIONS:
             if meant == _KERBEROS_RULES and not _uses_kerberos(properties):
                 continue
             if start == 0 and properties.get(meant) == value:

@@ -328,6 +328,12 @@ def column_or_literal(value: IntoExpr) -> Expr:
     )
 
 
+class NaiveTime(Expr):
+    """A `datetime` without a zone. A stream program takes it for UTC, but a filter does not."""
+
+    __slots__ = ()
+
+
 def literal(value: object) -> Expr:
     """Return the expression for a constant."""
     if isinstance(value, Enum):
@@ -351,7 +357,8 @@ def literal(value: object) -> Expr:
         )
     if isinstance(stored, int) and not -(2**63) <= stored < 2**63:
         raise ValueError(f"cannot use {value!r} in an expression: it does not fit into 64 bits")
-    return Expr("lit", value=stored, type=kind, name="literal")
+    is_naive = isinstance(value, datetime) and value.utcoffset() is None
+    return (NaiveTime if is_naive else Expr)("lit", value=stored, type=kind, name="literal")
 
 
 def _stored(value: object) -> object:

@@ -7,8 +7,8 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
 from pabal import _core
-from pabal._rows.column_types import hidden
-from pabal.tables._expressions.expr import Expr, Tree, tree_of
+from pabal._rows.column_types import Type, hidden
+from pabal.tables._expressions.expr import Expr, NaiveTime, Tree, tree_of
 from pabal.tables._search import terms
 from pabal.tables._search.terms import VALUE, FilterError, Term, call, constant
 
@@ -111,7 +111,9 @@ def _constant(node: Tree) -> Term:
     if kind == "decimal":
         return constant(Decimal(str(node.value)))
     if kind in _TIME_TEXTS and isinstance(node.value, int):
-        return Term("text", (), _TIME_TEXTS[kind](node.value), node.type)
+        is_naive = isinstance(node.expression, NaiveTime)
+        declared = Type("timestamp", form="local") if is_naive else node.type
+        return Term("text", (), _TIME_TEXTS[kind](node.value), declared)
     if kind not in ("boolean", "integer", "real", "text", "bytes"):
         raise _unsupported(node)
     return constant(node.value)

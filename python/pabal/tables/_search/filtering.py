@@ -31,7 +31,7 @@ _MOST = 16_384
 _MOST_DECODED = 5000
 _SKIPPING = 'on_error="skip" leaves such records out'
 _UNEXPECTED = (
-    "an unexpected type, such as text where it needs a number, or an invalid or ambiguous time"
+    "an unexpected type, such as text in place of a number, or an invalid or ambiguous time"
 )
 
 Rewrite = Callable[[_core.RecordList], _core.RecordList]
@@ -193,9 +193,9 @@ class Sieve:
 
     def check_records(self, *, skips: bool = False) -> None:
         """Raise an error if a record was misjudged, or could not be judged unless it ``skips``."""
+        self.check_registry()
         for reason in self._ambiguities():
             raise FilterError(reason)
-        self.check_registry()
         if self._filter is None or skips:
             return
         if self._undecoded:
@@ -205,9 +205,9 @@ class Sieve:
             hint = "" if self._decoder else "Avro and Protobuf need registry=, and "
             reason = f"is not JSON that a filter can read; {hint}{_SKIPPING}"
             raise SerializationError(self._topic, part, reason, *place)
-        if self._filter.findings()[0]:
-            reason = f"it cannot judge a record, in which it meets {_UNEXPECTED}"
-            raise FilterError(f"{reason}; {_SKIPPING}")
+        if place := self._filter.first_incomparable:
+            record = f"offset {place[1]} of partition {place[0]}"
+            raise FilterError(f"it cannot judge {record}, which has {_UNEXPECTED}; {_SKIPPING}")
 
     def check_names(self) -> None:
         """Raise a `FilterError` for a name that none of the records has had."""
@@ -275,7 +275,7 @@ class Sieve:
         return [
             f"only some records have a field {name!r}; write value.{name} for the field, or "
             f"_{name} for the record's {name.lstrip('_')}"
-            for name in (self._filter.late_fields() if self._filter else ())
+            for name in (self._filter.ambiguous_names() if self._filter else ())
         ]
 
 

@@ -165,13 +165,29 @@ def test_a_field_wins_over_the_part_of_the_record(pabal_topic):
 
 
 @pytest.mark.parametrize("reader", READERS)
-@pytest.mark.parametrize("step", [1], ids=["late"])
+@pytest.mark.parametrize("step", [1, -1], ids=["late", "early"])
 def test_a_name_of_a_part_is_ambiguous_if_only_some_rows_have_the_field(pabal_topic, reader, step):
     pabal_topic.write([{"n": 1}, {"n": 2, "offset": 7}][::step], partition=0)
     with pytest.raises(FilterError, match=r"write value\.offset for the field, or _offset"):
         READERS[reader](pabal_topic, "offset >= 0", on_error="skip")
     assert READERS[reader](pabal_topic, "value.offset >= 0") == 1
     assert pabal_topic.count("_offset >= 0") == 2
+
+
+def test_tombstones_and_texts_are_no_rows_that_lack_a_field(pabal_topic):
+    rows = [None, "oops", {"value": 7, "timestamp": 1}, None]
+    pabal_topic.write(rows, keys=list("abcd"), partition=0)
+    with pytest.warns(RuntimeWarning, match="Skipped 1 record"):
+        assert pabal_topic.count("value > 5", on_error="skip") == 1
+    assert pabal_topic.count("timestamp > 0", since=2) == 1
+    with pytest.raises(FilterError, match="only some records have a field 'timestamp'"):
+        pabal_topic.count("timestamp > 0", on_error="skip")
+
+
+def test_nan_is_judged_as_in_python(pabal_topic):
+    pabal_topic.write([b'{"x": NaN, "all": [NaN]}', b'{"x": 7.5, "all": [1]}'])
+    for where in ("x > 5", "x == 7.5", "x != 7.5", "not x < 9", "x * 2 > 5", "1 in all"):
+        assert pabal_topic.count(where) == 1, where
 
 
 SCHEMAS = {
