@@ -7,17 +7,11 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from pabal._base.notices import warn
+from pabal._protocol.positions import OTHER_UNITS
 from pabal.errors import PabalError, TopicAuthorizationFailedError
 from pabal.tables._source import Source
 
 _ALL = range(2**63 - 1)
-# Dates since the year 2000 in other units. As milliseconds, they are before March 1970, or after
-# the year 5000.
-_OTHER_UNITS = {
-    "seconds": range(946_684_800, 4_102_444_800),
-    "microseconds": range(10**14, 10**17),
-    "nanoseconds": range(10**17, _ALL.stop),
-}
 _SMALL = 10**8  # Times that begin below this are a test's, and may run on through any unit.
 
 
@@ -60,7 +54,7 @@ class TimeCheck:
         self._now = now
         self._way_out = way_out
         self._earliest: int | None = None  # The first timestamp that the topic keeps.
-        self._units = dict(_OTHER_UNITS)
+        self._units = dict(OTHER_UNITS)
 
     def allowed_around(self, time: int, *, is_number: bool) -> range:
         """Return a range of allowed timestamps that has this one, or raise a `ValueError`.
