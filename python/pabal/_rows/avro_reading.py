@@ -99,7 +99,8 @@ class AvroReader(AvroExtension):
     def decode(self, written: Reading, data: bytes) -> tuple[Any, Reading]:
         if written.connect_schema:
             return super().decode(written.payload_schema, data), written
-        return from_json(written.json.of_value(as_plain_avro(written.schema, data))), written
+        plain = as_plain_avro(written.schema, data, self._have_length)
+        return from_json(written.json.of_value(plain)), written
 
 
 def latest_schema(registry: RegistryClient, subject: str) -> Any:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, Unpack
-from urllib.parse import SplitResult, quote, urlsplit
+from urllib.parse import SplitResult, parse_qsl, quote, urlsplit
 
 from pabal._base.arguments import items, text, whole
 from pabal._base.duration import Duration, seconds
@@ -118,6 +118,7 @@ class RegistryClient:
     ) -> None:
         listed = urls.split(",") if isinstance(urls, str) else items(urls, "urls")
         self._addresses = [_address(text(url, "a URL")) for url in listed or [""]]
+        self._bytes_have_length = _bytes_have_length(self._addresses[-1])
         self._timeout = seconds(timeout, "timeout")
         if settings.get("http_client_auth") is not None:
             raise TypeError("http_client_auth is a setting of servers")
@@ -274,6 +275,18 @@ def urls_of(registry: str | RegistryClient | None) -> str | None:
     return ",".join(
         f"{at.scheme}://{at.netloc.rpartition('@')[2]}{at.path.rstrip('/')}" for at in addresses
     )
+
+
+def length_setting_of(registry: RegistryClient) -> bool | None:
+    """Return what the end of a registry's URL says of Avro's bytes; see `AvroDeserializer`."""
+    return registry._bytes_have_length
+
+
+def _bytes_have_length(address: SplitResult) -> bool | None:
+    said = dict(parse_qsl(address.query.lower())).get("bytes_have_length")
+    if said not in (None, "true", "false"):
+        raise ValueError(f"bytes_have_length must be true or false, not {said!r}")
+    return None if said is None else said == "true"
 
 
 def _address(url: str) -> SplitResult:

@@ -172,14 +172,36 @@ def test_json_stays_out_of_avro_although_no_registry_is_known(cluster, topic, ur
     assert len(topic) == 4
 
 
-def test_bytes_have_no_length_and_stored_ones_stay_readable(topic, registry):
+def test_bytes_that_may_begin_with_their_length_need_an_argument(topic, registry, url):
     prefix = b"\0" + registry.register(f"{topic.name}-value", "bytes").id.to_bytes(4, "big")
-    dice = random.Random(SEED)
-    values = [b"hello", b"", b"\0", b"\x04hi", *(dice.randbytes(size) for size in range(200))]
+    values = [b"hello", b"", b"\x04hi"]
     topic.write(values)
-    topic.write([prefix + b"\x0ahello"])
-    assert topic.head(1, value_deserializer="bytes").values == [prefix + b"hello"]
-    assert topic.read().values == topic.to_polars()["value"].to_list() == [*values, b"hello"]
+    assert topic.read(value_deserializer="bytes").values == [prefix + one for one in values]
+    assert topic.head(2).values == values[:2]
+    for read in (topic.read, topic.to_polars):
+        with pytest.raises(ValueError, match="bytes_have_length=False or True"):
+            read()
+    for said, expected in ((False, values), (True, [b"hello", b"", b"hi"])):
+        avro = AvroDeserializer(registry=url, bytes_have_length=said)
+        assert topic.read(value_deserializer=avro).values == expected
+        frame = topic.to_polars(registry=f"{url}?bytes_have_length={said}")
+        assert frame["value"].to_list() == expected
+
+
+@pytest.mark.parametrize("said", [False, True])
+def test_all_bytes_come_back_once_the_length_is_settled(said):
+    dice = random.Random(SEED)
+    write = AvroSerializer("bytes", 1, bytes_have_length=said)
+    read = AvroDeserializer(schemas={1: "bytes"}, bytes_have_length=said)
+    values = [dice.randbytes(dice.randrange(4)) for _ in range(2000)]
+    assert [read(write(value)) for value in values] == values
+
+
+def test_a_decimal_has_no_length_either():
+    money = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+    assert AvroSerializer(money, 1)(Decimal("12.50")) == b"\0\0\0\0\1" + (1250).to_bytes(2)
+    read = AvroDeserializer(schemas={1: money}, bytes_have_length=False)
+    assert read(b"\0\0\0\0\1" + (600).to_bytes(2)) == Decimal("6.00")
 
 
 def test_the_client_asks_whether_a_schema_is_compatible(registry, sales):

@@ -1,41 +1,54 @@
-"""A value whose whole Avro schema is ``"bytes"``, which has no length after a schema's id.
+"""A value whose whole Avro schema has the type ``bytes``, which has no length after a schema's id.
 
-Confluent's clients write it so. Records of pabal up to 0.7 have the length, as plain Avro does.
+Confluent's clients write it so. Records of pabal up to 0.8 may have the length, as plain Avro does.
 """
-
-from __future__ import annotations
 
 from typing import Any
 
-__all__ = ["as_plain_avro", "is_bytes", "varint", "without_length"]
+__all__ = ["as_plain_avro", "is_bytes", "is_plain_bytes", "varint", "without_length"]
 
 
 def is_bytes(schema: Any) -> bool:
-    """Return whether a parsed schema is that of plain bytes."""
-    if isinstance(schema, dict) and "logicalType" not in schema:
-        schema = schema["type"]
-    return bool(schema == "bytes")
+    """Return whether a parsed schema has the type ``bytes``, with or without a logical type."""
+    return bool((schema["type"] if isinstance(schema, dict) else schema) == "bytes")
 
 
-def as_plain_avro(schema: Any, data: bytes) -> bytes:
+def is_plain_bytes(schema: Any) -> bool:
+    """Return whether the values of a parsed schema are any bytes."""
+    return is_bytes(schema) and not (isinstance(schema, dict) and "logicalType" in schema)
+
+
+def as_plain_avro(schema: Any, data: bytes, have_length: bool | None) -> bytes:
     """Return what follows the id of a schema as Avro's readers expect it.
 
     Examples
     --------
-    >>> as_plain_avro("bytes", b"hi"), as_plain_avro("bytes", b"\\x04hi")
+    >>> as_plain_avro("bytes", b"hi", None), as_plain_avro("bytes", b"\\x04hi", True)
     (b'\\x04hi', b'\\x04hi')
     """
-    return varint(len(data)) + data if is_bytes(schema) and not _has_length(data) else data
+    if not is_bytes(schema):
+        return data
+    if have_length is False or not _length_bytes(data):
+        return varint(len(data)) + data
+    if have_length is None:
+        raise ValueError(
+            "these Avro bytes begin with what may be their length. Confluent's clients write no "
+            "length, but pabal did up to 0.8. Say whether the topic has one: pass "
+            "bytes_have_length=False or True to an AvroDeserializer, or end the registry's URL "
+            "with ?bytes_have_length=false or true"
+        )
+    return data
 
 
-def without_length(value: bytes) -> bytes:
-    """Return what follows the id. A value that seems to start with its length gets the real one."""
-    return varint(len(value)) + value if _has_length(value) else value
+def without_length(encoded: bytes) -> bytes:
+    """Return bytes in plain Avro as they follow the id of their schema."""
+    return encoded[_length_bytes(encoded) :]
 
 
-def _has_length(data: bytes) -> bool:
+def _length_bytes(data: bytes) -> int:
+    """Return the size of the start that is the length of the rest, or 0 if there is none."""
     sizes = range(1, min(len(data), 5) + 1)
-    return any(data[:size] == varint(len(data) - size) for size in sizes)
+    return next((size for size in sizes if data[:size] == varint(len(data) - size)), 0)
 
 
 def varint(number: int) -> bytes:

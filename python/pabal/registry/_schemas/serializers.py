@@ -10,11 +10,18 @@ from copy import copy
 from functools import cache
 from typing import Any
 
+from pabal._base.arguments import flag
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
 from pabal._client.serializing.serializers import json_deserializer, json_serializer
 from pabal._protocol.record_codec import Cursor, Malformed
-from pabal.registry._client import References, RegisteredSchema, RegistryClient, is_json_text
+from pabal.registry._client import (
+    References,
+    RegisteredSchema,
+    RegistryClient,
+    is_json_text,
+    length_setting_of,
+)
 from pabal.registry._schemas.avro_aliases import Aliases
 from pabal.registry._schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
 from pabal.registry._schemas.avro_values import AvroWriter, inlined
@@ -57,6 +64,8 @@ class AvroSerializer(SchemaSerializer):
         Whether to add the schema to the subject; otherwise it has to be there.
     references : mapping of str to (str, int), optional
         The subject and version of each registered schema that this one refers to, by name.
+    bytes_have_length : bool, optional
+        As for `AvroDeserializer`. By default, no such length is written.
 
     Examples
     --------
@@ -77,18 +86,20 @@ class AvroSerializer(SchemaSerializer):
         subject: str | None = None,
         auto_register: bool = True,
         references: References | None = None,
+        bytes_have_length: bool | None = None,
     ) -> None:
         super().__init__(schema, schema_id, registry, subject, auto_register, references)
         self._schema = _parsed_avro(schema, self._imports)
         self._named: dict[str, Any] = {}
         library("fastavro", "fastavro").parse_schema(self._schema, self._named)
         self._writer = AvroWriter(self._schema, self._named)
-        self._is_raw = is_bytes(self._schema) and (schema_id is not None or registry is not None)
+        has_id = schema_id is not None or registry is not None
+        have_length = _have_length(bytes_have_length, self._registry)
+        self._drops_length = has_id and is_bytes(self._schema) and not have_length
 
     def _encode(self, data: Any) -> bytes:
-        if self._is_raw and isinstance(data, bytes | bytearray | memoryview):
-            return without_length(bytes(data))
-        return self._writer.encoded(data)
+        encoded = self._writer.encoded(data)
+        return without_length(encoded) if self._drops_length else encoded
 
 
 class AvroDeserializer(SchemaDeserializer):
@@ -102,6 +113,10 @@ class AvroDeserializer(SchemaDeserializer):
         The writers' schemas by their ids in Confluent's wire format.
     registry : str or RegistryClient, optional
         The schema registry to ask, instead of ``schemas``.
+    bytes_have_length : bool, optional
+        Whether the length follows the id if a whole schema has the type ``bytes``, as in records
+        of pabal up to 0.8. By default, the registry's URL says so, or else a value that could be
+        read in both ways is an error.
 
     Examples
     --------
@@ -119,8 +134,10 @@ class AvroDeserializer(SchemaDeserializer):
         *,
         schemas: Schemas | None = None,
         registry: str | RegistryClient | None = None,
+        bytes_have_length: bool | None = None,
     ) -> None:
         super().__init__(schemas, registry)
+        self._have_length = _have_length(bytes_have_length, self._registry)
         if schema is None and not self._has_ids:
             raise TypeError("AvroDeserializer() needs schema, schemas or registry")
         self._avro = library("fastavro", "fastavro")
@@ -131,7 +148,7 @@ class AvroDeserializer(SchemaDeserializer):
 
     def _decode(self, written: Any, data: bytes) -> Any:
         writer, reader = (self._schema, None) if written is None else (written, self._schema)
-        source = io.BytesIO(data := as_plain_avro(written, data))
+        source = io.BytesIO(data := as_plain_avro(written, data, self._have_length))
         value = self._avro.schemaless_reader(source, writer, reader)
         if source.tell() != len(data):
             rest = counted(len(data) - source.tell(), "byte")
@@ -391,6 +408,12 @@ def is_lossless(deserializer: object, data: bytes) -> bool:
     as_written = copy(deserializer)
     as_written._schema = None
     return repr(as_written(data)) == repr(deserializer(data))  # NaN equals nothing.
+
+
+def _have_length(given: bool | None, registry: RegistryClient | None) -> bool | None:
+    if given is not None:
+        return flag(given, "bytes_have_length")
+    return None if registry is None else length_setting_of(registry)
 
 
 def _parsed_avro(schema: object, imports: Mapping[str, str]) -> Any:

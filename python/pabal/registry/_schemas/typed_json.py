@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import date, time
 from decimal import Decimal
+from functools import partial
 from typing import Any
 from uuid import UUID
 
@@ -15,8 +16,8 @@ from pabal._base.libraries import library
 from pabal._client.serializing.object_contents import as_data
 from pabal._client.serializing.serializers import json_serializer
 from pabal._protocol.positions import parse_time
-from pabal.registry._client import RegistryClient
-from pabal.registry._schemas.avro_bytes import is_bytes
+from pabal.registry._client import RegistryClient, length_setting_of
+from pabal.registry._schemas.avro_bytes import is_plain_bytes
 from pabal.registry._schemas.schema_ids import _ID, _id_bytes
 from pabal.registry._schemas.serializers import (
     AvroSerializer,
@@ -51,9 +52,10 @@ class SchemaWriter:
         if is_protobuf := schema.schema_type == "PROTOBUF":
             schema = registry.schema(schema_id, serialized=True)
         imports = registry.imports(schema.references, serialized=is_protobuf)
-        form: Any = {"AVRO": _Avro, "JSON": _Json, "PROTOBUF": _Protobuf}[schema.schema_type]
-        self.takes_bytes = form is _Avro and is_bytes(json.loads(schema.text))
-        self.takes_text = form is _Avro and json.loads(schema.text) == "string"
+        avro = partial(_Avro, bytes_have_length=length_setting_of(registry))
+        form: Any = {"AVRO": avro, "JSON": _Json, "PROTOBUF": _Protobuf}[schema.schema_type]
+        self.takes_bytes = form is avro and is_plain_bytes(json.loads(schema.text))
+        self.takes_text = form is avro and json.loads(schema.text) == "string"
         with _as_value_error():
             self._format: _Avro | _Json | _Protobuf = form(schema.text, imports, schema_id)
 
@@ -125,11 +127,17 @@ class _Protobuf:
 
 
 class _Avro:
-    def __init__(self, schema: str, imports: Mapping[str, str], schema_id: int) -> None:
+    def __init__(
+        self,
+        schema: str,
+        imports: Mapping[str, str],
+        schema_id: int,
+        bytes_have_length: bool | None,
+    ) -> None:
         parsed = _parsed_avro(schema, imports)
         fields = parsed.get("fields", ()) if isinstance(parsed, dict) else ()
         self.field_names = [field["name"] for field in fields]
-        self._serializer = AvroSerializer(parsed, schema_id)
+        self._serializer = AvroSerializer(parsed, schema_id, bytes_have_length=bytes_have_length)
 
     def of_data(self, data: object) -> bytes | None:
         return self._serializer(data)
