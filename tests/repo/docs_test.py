@@ -107,6 +107,8 @@ def test_inline_snippets_run(snippet: str) -> None:
         snippet = snippet.replace("kafka:9092", cluster.bootstrap_servers)
         snippet = re.sub(r"pabal\.Cluster[.\w]*\(.*?\)", r"enter(\g<0>)", snippet)
         result = eval(snippet, names | {"enter": opened.enter_context})
+        if isinstance(result, pabal.Fault):  # A fault that never fires would fail this test.
+            assert result.fired == 0
         if hasattr(result, "close"):
             result.close()
 

@@ -231,6 +231,8 @@ class Group(GroupHandle):
         ------
         TimeoutError
             If the group has not committed in time. The message names the lagging partitions.
+        AssertionError
+            If the group has skipped records of this test, because it began at the end.
 
         Examples
         --------
@@ -245,7 +247,7 @@ class Group(GroupHandle):
         wait.until(
             lambda client: final_commits(client, self._id, names, wait.cluster),
             f"group {self._id} did not commit all records",
-        ).warn_of_omission()
+        ).check_omission()
 
     @property
     def aio(self) -> AsyncGroupWaits:

@@ -71,7 +71,8 @@ class Cluster(BaseCluster):
     data_dir : path, optional
         Where the brokers keep their data. A cluster that you open there later has the same topics,
         records, groups and brokers, and the limits on retention that ``config`` has set. By
-        default, the cluster uses a temporary directory, and removes it at the end.
+        default, the cluster uses a temporary directory, and removes it at the end. With a
+        ``data_dir``, and without logins or ``port``, it admits only your own user and root.
     config : mapping, optional
         Broker properties under Kafka's names, e.g. ``{"num.partitions": 3}``. With several brokers,
         topics have up to three replicas by default (``default.replication.factor``,

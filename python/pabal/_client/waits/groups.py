@@ -42,7 +42,7 @@ class Commits(NamedTuple):
     offsets: dict[TopicPartition, int]
     omission: str = ""
 
-    def warn_of_omission(self) -> None:
+    def check_omission(self) -> None:
         """Call this before a wait passes."""
         __tracebackhide__ = True
         if self.omission:

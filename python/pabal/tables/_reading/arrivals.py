@@ -143,7 +143,7 @@ class Arrivals:
             if found == count and self._leftovers(count):  # A further one would be too many.
                 raise AssertionError(f"{self._topic} should get {expected} in this test: {self}")
             if commits:
-                commits.warn_of_omission()
+                commits.check_omission()
             if busy is not None:
                 raise NotYet(busy, f"\nAs for {self._topic}, ", self)
             if found < count and not self._open:
