@@ -69,6 +69,9 @@ def digest(tmp_path, monkeypatch):
         "RATE = 2\ndef f(n): return n * RATE",
         "A = 2\nB = A + 1\ndef g(n): return n * B\ndef f(n): return [g(m) for m in n]",
         "RATES = {}\nRATES['full'] = 2\ndef f(n): return RATES[n]",
+        "RATES = {}\nRATES.update(full=2)\ndef f(n): return RATES[n]",
+        "SEEN = {'a': 2}\ndef f(n): SEEN[n] = 1",
+        "import json\nclass A(json.JSONEncoder):\n  def default(self, o): return 2\nf = A().encode",
         "RATES = frozendict(full=2)\ndef f(n): return RATES[n]",
         "import re\nRULE = re.compile('x{2}')\ndef f(n): return RULE.match(n)",
         "import enum\nclass Rate(enum.Enum):\n  FULL = 2\ndef f(n): return Rate(n)",
@@ -120,6 +123,11 @@ def test_only_what_it_uses_of_another_module_counts(digest, text):
 )
 def test_other_changes_are_no_edit(digest, before, after):
     assert digest(before) == digest(after)
+
+
+def test_the_order_of_an_enum_counts(digest):
+    text = "from enum import *\nclass Size(Enum):\n  {} = auto()\n  {} = auto()\nf = Size"
+    assert digest(text.format("LOW", "HIGH")) != digest(text.format("HIGH", "LOW"))
 
 
 def test_another_function_of_a_library_is_an_edit(digest):

@@ -128,11 +128,14 @@ class _Reader:
             self.texts.add(ast.dump(node))
             self._follow_names(node, scope)
             return
+        in_order = []  # It gives the members of an enum their values.
         for part in (*node.decorator_list, *node.bases, *node.keywords, *node.body):
-            if name := _optional_member(part):
+            if name := _optional_member(part, node):
                 self._members.append((name, part, scope))
             elif not isinstance(part, ast.Pass):
                 self._read(part, scope)
+                in_order += [ast.dump(part)] if isinstance(part, ast.Assign) else []
+        self.texts.add("".join(in_order))
 
     def _follow_names(self, node: ast.AST, scope: Scope) -> None:
         if isinstance(node, ast.Attribute):
@@ -225,12 +228,15 @@ def _closure_of(function: FunctionType) -> dict[str, object]:
     return values
 
 
-def _optional_member(node: ast.AST) -> str:
-    """Return the name of a field or plain method. It counts only if the code names it."""
+def _optional_member(node: ast.AST, owner: ast.ClassDef) -> str:
+    """Return the name of a member that counts only if the code names it.
+
+    These are fields, and plain methods unless a base class may call them.
+    """
     match node:
         case ast.AnnAssign(target=ast.Name(id=name)):
             return name
-        case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name):
+        case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name) if not owner.bases:
             return "" if name.startswith("__") and name.endswith("__") else name
     return ""
 

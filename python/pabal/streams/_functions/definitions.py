@@ -18,6 +18,7 @@ from pabal._host.cells import cells_run_in
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 _NAMED = (*_FUNCTIONS, ast.ClassDef)
 _OWN_SCOPES = (*_FUNCTIONS, ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
+_FILLING = ("add", "append", "extend", "insert", "setdefault", "update")
 
 
 class Import(NamedTuple):
@@ -174,6 +175,9 @@ def _bindings_in(node: ast.AST) -> Bindings:
     for child in ast.iter_child_nodes(node):
         for name, definition in _bound(child):
             found[name] += [] if definition is None else [definition]
+    for name, statement in _amended(node):
+        if name in found or isinstance(node, ast.Module):
+            found[name].append(statement)
     if not isinstance(node, ast.Module):
         for shared in ast.walk(node):
             for name in shared.names if isinstance(shared, ast.Global | ast.Nonlocal) else ():
@@ -210,12 +214,30 @@ def _bound(node: ast.AST) -> Iterator[tuple[str, ast.AST | Import | None]]:
             yield from _bound(child)
 
 
+def _amended(node: ast.AST) -> Iterator[tuple[str, ast.AST]]:
+    """Yield the statements of a scope that fill an object, each after the object's name."""
+    for child in ast.iter_child_nodes(node):
+        filled: list[Any] = []
+        match child:
+            case ast.Assign():
+                filled = child.targets
+            case ast.AugAssign():
+                filled = [child.target]
+            case ast.Expr(ast.Call(ast.Attribute(attr=method) as called)) if method in _FILLING:
+                filled = [called]
+        for target in filled:
+            while isinstance(target, ast.Attribute | ast.Subscript):
+                if isinstance(target := target.value, ast.Name):
+                    yield target.id, child
+        if not isinstance(child, (*_OWN_SCOPES, ast.ClassDef)):
+            yield from _amended(child)
+
+
 def _names_in(target: ast.AST | None) -> Iterator[str]:
-    """An assignment to an item or an attribute is a part of its object's definition."""
     match target:
         case ast.Name():
             yield target.id
-        case ast.Attribute() | ast.Subscript() | ast.Starred():
+        case ast.Starred():
             yield from _names_in(target.value)
         case ast.Tuple() | ast.List():
             for one in target.elts:
