@@ -200,6 +200,7 @@ def test_all_bytes_come_back_once_the_length_is_settled(said):
 def test_a_decimal_has_no_length_either():
     money = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
     assert AvroSerializer(money, 1)(Decimal("12.50")) == b"\0\0\0\0\1" + (1250).to_bytes(2)
+    assert AvroDeserializer(schemas={1: money})(AvroSerializer(money, 1)(Decimal(0))) == 0
     read = AvroDeserializer(schemas={1: money}, bytes_have_length=False)
     assert read(b"\0\0\0\0\1" + (600).to_bytes(2)) == Decimal("6.00")
 

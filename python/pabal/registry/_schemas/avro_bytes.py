@@ -28,7 +28,8 @@ def as_plain_avro(schema: Any, data: bytes, have_length: bool | None) -> bytes:
     """
     if not is_bytes(schema):
         return data
-    if have_length is False or not _length_bytes(data):
+    is_zero = data == b"\0" and not is_plain_bytes(schema)  # No decimal is empty.
+    if have_length is False or is_zero or not _length_bytes(data):
         return varint(len(data)) + data
     if have_length is None:
         raise ValueError(
