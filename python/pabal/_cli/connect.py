@@ -423,7 +423,8 @@ def _snapshot(options: Namespace, setup: Setup) -> int:
     with _connect(Connectors, options, setup) as connectors:
         connectors.snapshot(options.name, options.table)
         if options.wait:
-            connectors.wait_until_caught_up(options.name, timeout=None)
+            # A new client would count all that the connector has ever rejected.
+            connectors.wait_until_caught_up(options.name, timeout=None, on_error="skip")
         is_running = connectors.status(options.name).state == "RUNNING"
     if options.json:
         return print_json({"connector": options.name, "table": options.table, "sent": options.wait})
