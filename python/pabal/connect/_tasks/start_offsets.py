@@ -106,7 +106,7 @@ class Starts:
         for at in stored.keys() & set(partitions) - chosen.keys():
             is_read = at in committed or None  # The commits of a topic are deleted with it.
             is_same = remembered[at] == self._ids[at.topic] if at in remembered else is_read
-            if self._is_of_older_topic(at, stored[at], ends[at], is_same):
+            if self._is_of_older_topic(at, stored[at], ends[at], is_same, partitions):
                 del stored[at]
             else:
                 stored[at] = self._after_fail_overs(at, stored[at], starts[at], committed.get(at))
@@ -152,7 +152,12 @@ class Starts:
         return found
 
     def _is_of_older_topic(
-        self, at: TopicPartition, offset: int, end: int, is_same: bool | None
+        self,
+        at: TopicPartition,
+        offset: int,
+        end: int,
+        is_same: bool | None,
+        partitions: Sequence[TopicPartition],
     ) -> bool:
         """Return whether the target's offset is void. ``is_same`` is what the cluster knows."""
         name = f"{at.topic}-{at.partition}"
@@ -169,12 +174,13 @@ class Starts:
             return False
         if offset and self._sink._has_rows_to_delete(at.topic):
             raise Blocked(
-                [at],
+                [one for one in partitions if one.topic == at.topic],  # They go on together.
                 f"{at.topic} is not the topic that the target was copied from, but a new one of "
                 "its name, so the target would keep the rows that this one lacks; drop the "
                 "target's table, or reset the sink's offsets to go on with its rows",
             )
-        if in_target is None:
+        # A copy by key forgets the offset now, or the first new rows would block it at a restart.
+        if in_target is None or (offset and self._sink._deletes_rows()):
             if not self._task.definition.defines("set_offsets"):
                 raise Blocked(
                     [at],

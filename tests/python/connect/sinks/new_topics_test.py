@@ -50,11 +50,11 @@ def test_the_topic_of_another_cluster_is_read_from_its_start(
 def test_a_copy_by_key_stops_at_a_new_topic(target: SqlTarget, way_out: str) -> None:
     config = {**target.config, "topics": ["orders"], "key": ["id"]}
     with Cluster(config=QUICK_BROKERS) as cluster, cluster.worker() as worker:
-        cluster.create_topic("orders").write([{"id": 1}, {"id": 2}], key=["id"])
+        cluster.create_topic("orders", 3).write([{"id": 1}, {"id": 2}], key=["id"])
         worker.create("copy", config)
         worker.wait_until_caught_up(retries=0)
     with Cluster(config=QUICK_BROKERS) as cluster, cluster.worker() as worker:
-        cluster.create_topic("orders").write([{"id": 1}, {"id": 3}], key=["id"])
+        cluster.create_topic("orders", 3).write([{"id": 1}, {"id": 3}], key=["id"])
         worker.create("copy", config)
         with pytest.raises(ConnectorFailed, match="but a new one of its name"):
             worker.wait_until_caught_up(retries=0)
@@ -67,6 +67,8 @@ def test_a_copy_by_key_stops_at_a_new_topic(target: SqlTarget, way_out: str) -> 
         else:
             worker.create("copy", config | {"deletes": False})
         worker.resume("copy")
+        worker.wait_until_caught_up(retries=0)
+        worker.restart("copy")
         worker.wait_until_caught_up(retries=0)
     assert target.ids() == ([1, 3] if way_out == "drop" else [1, 2, 3])
 
