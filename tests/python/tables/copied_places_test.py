@@ -61,6 +61,16 @@ def test_the_look_at_the_target_applies(cluster, copied, first, second):
         objects.write(COPIES[copied](source))
 
 
+def test_a_copy_is_judged_by_many_keys_although_each_has_other_headers(cluster):
+    source, target = new_topic(cluster, 4), new_topic(cluster, 7)
+    with cluster.producer(partitioner="librdkafka") as producer:
+        for number in range(100):
+            producer.send(source, "tea", key=f"k{number}", headers={"trace": str(number)})
+    with pytest.raises(ValueError, match='pass partitioner="librdkafka"'):
+        target.write(source)
+    assert len(target) == 0
+
+
 def test_a_changed_key_is_placed_again(cluster):
     rows, target = new_topic(cluster, 4, "librdkafka").read(), new_topic(cluster, 4)
     target.write([replace(row, key=f"a{row.key}") for row in rows])

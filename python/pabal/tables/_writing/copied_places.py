@@ -25,15 +25,15 @@ class CopiedPlaces:
         That of undecoded records, if a whole topic is copied. Rows know their own.
     sources : set of Source
         Those of all records so far.
-    kept : list
+    kept : set
         The first keys that keep their partitions in another topic than their own.
     """
 
     def __init__(self, target: TopicDescription | None = None) -> None:
         self.source: Source | None = None
         self.sources: set[Source] = set()
-        self.kept: list[Place] = []
-        self._moved: list[Place] = []
+        self.kept: set[Place] = set()
+        self._moved: set[Place] = set()
         self._target_id = target.id if target else ""
         self._count = len(target.partitions) if target else 0
 
@@ -49,17 +49,17 @@ class CopiedPlaces:
             return NO_PARTITION
         if source and source.partition_count == self._count:
             if key and len(self.kept) < _MOST_NOTED and source.topic_id != self._target_id:
-                self.kept.append((key, record.partition))
+                self.kept.add((key, record.partition))
             return record.partition
         if key and len(self._moved) < _MOST_NOTED:
-            self._moved.append((key, record.partition))
+            self._moved.add((key, record.partition))
         return NO_PARTITION
 
     def foreign_partitioner(self) -> PartitionerName | None:
         """Return another client's partitioner, if it has clearly placed the records that move."""
         counts = [source.partition_count for source in self.sources] or [self._count]
         count = max(*counts, *(partition + 1 for _, partition in self._moved), 1)
-        found = explain(sorted(set(self._moved)), count).prevailing
+        found = explain(sorted(self._moved), count).prevailing
         return None if found == "java" else found
 
 

@@ -10,6 +10,8 @@ from pabal._keys.placement import HASHES
 from pabal._protocol.descriptions import TopicDescription
 from pabal.tables._writing.chunks import Chunk, Recipe
 
+_AHEAD_COUNT = 1000
+
 
 @dataclass
 class KeyCheck:
@@ -24,13 +26,24 @@ class KeyCheck:
 
     def __call__(self, chunks: Iterable[Chunk]) -> Iterator[Chunk]:
         """Yield the chunks."""
-        for index, chunk in enumerate(chunks):
+        for index, chunk in enumerate(self._ahead_in_copy(iter(chunks))):
             if not self.has_passed and any(chunk.keys or ()):
                 self._check(chunk)
                 self.has_passed = True
             # The core sends the rest of a stream by itself, so that has to wait for the first key.
             awaits_key = self.has_keys and not self.has_passed and index < EXAMPLE_COUNT
             yield chunk._replace(rest=None) if awaits_key else chunk
+
+    def _ahead_in_copy(self, chunks: Iterator[Chunk]) -> Iterator[Chunk]:
+        """Let a copy show enough of its keys: other headers begin a chunk, so one may be tiny."""
+        held, count = [], 0
+        for chunk in chunks:
+            held.append(chunk)
+            count += len(chunk.values)
+            if chunk.rest or not self.recipe.places.sources or count >= _AHEAD_COUNT:
+                break
+        yield from held
+        yield from chunks
 
     def _check(self, chunk: Chunk) -> None:
         recipe, keys = self.recipe, chunk.keys or ()
@@ -39,7 +52,7 @@ class KeyCheck:
             recipe.unsettled_keys(keys),
             recipe.key_fields,
             not self.is_placed and any(key and partition is None for key, partition in places),
-            sorted(set(recipe.places.kept)),
+            sorted(recipe.places.kept),
             recipe.padded_fields,
         )
         found = disagreement(intent, self.topic, self.take_look)
