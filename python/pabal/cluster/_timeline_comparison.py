@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from pabal._base.display import COLORS
 from pabal._base.libraries import library
-from pabal._partitioning.fonts import make_readable
 from pabal.cluster._timeline_panels import PANEL_INCHES, draw_panel, panels_of, tidy
 from pabal.cluster._timeline_plot import Run, new_figure, picture_of
 from pabal.cluster._timeline_report import TITLES, Report, label_of, values_of
 from pabal.cluster._traffic.figures import Figures, Sample
+lazy from pabal._partitioning.fonts import make_readable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from pabal._base.display import COLORS, WARNING_COLOR, plot_axes
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
-from pabal._partitioning.fonts import make_readable
+lazy from pabal._partitioning.fonts import make_readable
 from pabal.cluster._events import (
     Acknowledgement,
     BrokerEvent,
