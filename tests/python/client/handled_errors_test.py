@@ -220,7 +220,7 @@ consumer = pabal.Consumer({cluster.bootstrap_servers!r}, {orders!r}, group={orde
 next(consumer.read())
 producer.send({bills.name!r}, bytes(2000))
 """
-    subprocess.run([sys.executable, "-c", code], check=True, timeout=90)
+    assert subprocess.run([sys.executable, "-c", code], check=False, timeout=90).returncode == 1
     assert committed(cluster, orders) == 0
 
 

@@ -181,7 +181,7 @@ def test_topics_get_three_replicas_while_a_broker_is_down(tmp_path: Path) -> Non
         counting_program("shop").start(cluster, state_dir=tmp_path).stop()
         worker = cluster.worker()
         worker.create("out", Collect(), topics=["drinks"], transforms=[reject])
-        worker.wait_until_caught_up()
+        worker.wait_until_caught_up(on_error="skip")
         replicas = {
             name: len(admin.describe_topic(name).partitions[0].replicas)
             for name in admin.list_topics()

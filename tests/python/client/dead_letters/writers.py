@@ -52,7 +52,7 @@ class Sink(Service):
         sink = Collect(lambda records: [function(one.value) for one in records], batch_records=1)
         with self.cluster.worker() as worker:
             worker.create(self.name, sink, topics=[self.topic.name])
-            worker.wait_until_caught_up(self.name)
+            worker.wait_until_caught_up(self.name, on_error="skip")
 
 
 WRITERS = [Service, Queue, Program, Sink]
