@@ -46,7 +46,7 @@ LOOKS = {
         read().__next__(); seek_to_end(); seek_to_time("1h"); seek_to_beginning(); lag(first)
         offsets_for_times({first: "1h"}); beginning_offsets(); end_offsets(); position(first)
         pause(first); paused(); resume(first); metrics(); run(repr, until_empty=True)
-        unsubscribe(); stop()
+        skip_failed(); unsubscribe(); stop()
     """,
     "admin": """
         list_topics(); list_deleted_topics(); describe_topic("orders")
@@ -80,6 +80,7 @@ CHANGES = {
     "topic": """
         write([4]); clear(); add_partitions(2); delete(); config.update(retention="1h")
         head(group="billing"); to_csv(file, group="billing"); partition(0).read(group="billing")
+        play([4], rate=10)
     """,
     "group": 'delete(); reset(to="earliest")',
     "admin": """
