@@ -71,11 +71,18 @@ def precondition(predicate: polars.Expr, term_of: Callable[[str], Term | None]) 
 def _compared(function: str, column: Term, scalar: object) -> Term:
     match scalar:
         case {"Int64": int(number)} | {"Int32": int(number)}:
-            return compare(function, column, constant(number))
+            return _with_number(function, column, number)
         case {"String": str(text)} if function == "equal":
             return compare(function, column, constant(text))
         case {"Float64": float(real)} if function.startswith(("less", "greater")):
             # The core compares digits, which Polars sees rounded.
             wider = math.nextafter(real, math.inf if "less" in function else -math.inf)
-            return compare(function, column, constant(wider))
+            return _with_number(function, column, wider)
     return NULL
+
+
+def _with_number(function: str, column: Term, number: float) -> Term:
+    """For Polars, NaN is greater than any number. For the core, it is neither less nor greater."""
+    if opposite := {"greater": "less_equal", "greater_equal": "less"}.get(function):
+        return call("not", compare(opposite, column, constant(number)))
+    return compare(function, column, constant(number))
