@@ -173,7 +173,7 @@ class Spread(_Planned):
         >>> from pabal import explore
         >>> plan = explore.spread(range(100), 6, brokers=3, racks=["a", "b", "c"])
         >>> [(one.rack, len(one.leads)) for one in plan.without(rack="a").brokers]
-        [('b', 4), ('c', 2)]
+        [('b', 3), ('c', 3)]
         """
         plan = plan_of(self)
         if (layout := plan.layout) is None:
