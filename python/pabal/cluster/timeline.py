@@ -441,8 +441,8 @@ def compare(
     ...         _ = orders.write(range(count))
     ...     runs.append(timeline)
     >>> print(compare(runs))
-                     few  many (2 runs)
-    records written  1    20 (10 to 30)
+                            few  many (2 runs)
+    records written         1    20 (10 to 30)
     ...
     """
     options: dict[str, list[Timeline]] = {}
