@@ -19,11 +19,11 @@ def killed_before(broker, request, number=0, *, returns=True):
     exchange, numbers, kills = sending._Call._exchange, count(), []
     restart = threading.Timer(0.5, broker.start if returns else list)
 
-    def kill_first(call, by_broker):
+    def kill_first(call, *arguments):
         if request in (call._api.name, "any") and next(numbers) == number:
             kills.append(broker.kill())
             restart.start()
-        return exchange(call, by_broker)
+        return exchange(call, *arguments)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(sending._Call, "_exchange", kill_first)

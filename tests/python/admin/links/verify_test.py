@@ -43,9 +43,9 @@ def test_the_requests_for_settings_and_offsets_do_not_grow_with_the_topics(
 ):
     asked, exchange = Counter(), sending._exchange_checked
 
-    def counting(client, api, requests):
+    def counting(client, api, *arguments):
         asked[api.name] += 1
-        return exchange(client, api, requests)
+        return exchange(client, api, *arguments)
 
     for number in range(30):
         seoul.create_topic(f"t{number}").write(["tea"])
