@@ -32,7 +32,8 @@ CASES = {
         {
             "Cluster(brokers=3)": "Cluster(brokers=4)",
             "partitions=3, replace=True)\nguests": "partitions=4, replace=True)\nguests",
-            "= 0\n": "= next(at.index for at in orders.describe() if 0 not in at.replicas)\n",
+            "= 0\n": "= (n := next(at.index for at in orders.describe() if 0 not in at.replicas))\n"
+            "orders.write(['tea'], partition=n)\n",
         },
         shows=(r"orders-\d: \['0+\.log'\]",),
         last="read_batches",

@@ -24,6 +24,7 @@ SHORT = (
     "python/cluster/",
     "python/explore/",
     "python/host/",
+    "python/keys/",
     "python/partitioning/",
     "python/protocol/",
     "python/registry/schemas/",

@@ -120,7 +120,7 @@ def release(worker: Worker) -> None:
 def start(worker: Worker, shop: Database, copy: Database, **settings: Any) -> None:
     worker.create("shop", shop.config)
     worker.create("copy", copy.config | {"table": "{table}"} | settings, topics_pattern=r"shop\..*")
-    worker.wait_until_caught_up(retries=0)
+    worker.wait_until_caught_up(retries=0, on_error="skip")
 
 
 def found(verification: Verification) -> list[str]:

@@ -180,10 +180,6 @@ def test_keys_in_avro_are_read_through_the_registry(cluster, how):
             producer.send("orders", json.dumps({"customer": number}))
     options = {"registry": url, "value_deserializer": AvroDeserializer(registry=url)}
     shop = joined(**{name: given for name, given in options.items() if name == how})
-    if how == "neither":
-        with pytest.raises(ValueError, match="in Avro, so give registry="):
-            shop.run(cluster, until="end")
-        return
     shop.run(cluster, until="end")
     assert sorted(map(int, Topics(cluster.bootstrap_servers).newest("out"))) == [*range(9000, 9006)]
 

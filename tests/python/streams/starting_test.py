@@ -226,7 +226,7 @@ def test_with_a_login_and_the_rights_of_the_manual() -> None:
         servers = login.pop("bootstrap_servers")
         with pytest.raises(pabal.errors.SaslAuthenticationFailedError):
             new_ledger().start(servers, **login | {"sasl_plain_password": "wrong"})
-        with pytest.raises(pabal.errors.TopicAuthorizationFailedError, match="entries"):
+        with pytest.raises(pabal.errors.TopicAuthorizationFailedError, match="copies"):
             new_ledger().start(servers, **login)
 
         cluster.allow("alice", "read", topic="entries", group="ledger")

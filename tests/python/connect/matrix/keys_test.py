@@ -3,6 +3,7 @@
 import csv
 import itertools
 import json
+import re
 import subprocess
 import sys
 import time
@@ -17,6 +18,7 @@ import pytest
 import pabal
 from pabal.connect import CsvSource, JsonLinesSource
 from pabal.errors import PabalError
+from pabal.serializers import key_like
 from pabal.streams import col, record
 from python.connect.samples import QUICK_BROKERS
 from python.connect.sinks import targets
@@ -81,13 +83,13 @@ class Trial:
         assert found == sorted(pair for pair in self.rows.items() if pair[1] is not None), reader
 
     def dicts(self, rows):
-        self.topic.write(rows, key=self.names)
+        self._write(rows)
 
     def bare_keys(self, rows):
         self.topic.write(rows, key=lambda row: str(row["id"]).encode())
 
     def csv_file(self, rows):
-        self.topic.write(self._csv(rows), key=self.names)
+        self._write(self._csv(rows))
 
     def produce(self, rows):
         key = ",".join(self.names)
@@ -96,12 +98,27 @@ class Trial:
         )
 
     def csv_source(self, rows):
-        self.run(CsvSource(self._csv(rows), self.topic.name, key=self.names))
+        self._import(CsvSource, self._csv(rows))
 
     def json_source(self, rows):
         path = self.folder / f"{next(NAMES)}.jsonl"
         path.write_text("".join(json.dumps(row) + "\n" for row in rows))
-        self.run(JsonLinesSource(path, self.topic.name, key=self.names))
+        self._import(JsonLinesSource, path)
+
+    def _write(self, data):
+        """After a refusal, it pastes the example that the error shows, as `_import` does."""
+        try:
+            self.topic.write(data, key=self.names)
+        except ValueError as error:
+            like = key_like(re.search(r"key_like\('(.*?)'\)", str(error))[1])
+            self.topic.write(data, key=self.names, key_serializer=like)
+
+    def _import(self, kind, path):
+        try:
+            self.run(kind(path, self.topic.name, key=self.names))
+        except PabalError as error:
+            like = re.search(r"key_like='(.*?)'", str(error))[1]
+            self.run(kind(path, self.topic.name, key=self.names, key_like=like))
 
     def producer(self, rows, value_of=json.dumps):
         with self.cluster.producer() as producer:

@@ -11,6 +11,7 @@ import pytest
 from pabal import Cluster, Security
 from pabal.connect import ConfigError, ConnectorFailed
 from pabal.connect._tasks.blocked_topics import Blocked
+from pabal.serializers import key_bytes
 from pabal.streams import col, tumbling
 from python.connect.sinks.targets import SQL, record
 from support.seed import SEED, seeds
@@ -67,7 +68,8 @@ def test_the_copy_of_a_compacted_topic_equals_latest(cluster, worker, target, ki
         rows = [{"n": next(numbers), **dict.fromkeys(own, "x")} for own in optional]
         if topic.name in SPELLINGS:
             keys = list(map(random.choice(SPELLINGS[topic.name]), ids))
-            return topic.write([None] * len(ids) if is_delete else rows, keys=keys)
+            values = [None] * len(ids) if is_delete else rows
+            return topic.write(values, keys=keys, key_serializer=key_bytes)
         value, has_shop, _ = topic.name.partition("_and_shop")
         keys = [{"id": VALUES[value](id)} | ({"shop": "a"} if has_shop else {}) for id in ids]
         if is_delete:
