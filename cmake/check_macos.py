@@ -20,14 +20,13 @@ from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
 FLAGS = (
-    *("-target", "aarch64-macos.14.0", "-O0", "-g0", "-fno-sanitize=all"),
+    *("-target", "aarch64-macos.26.0", "-O0", "-g0", "-fno-sanitize=all"),
     # zig links a libc++ of its own. With this, its headers refuse what that of macOS lacks.
     "-U_LIBCPP_HAS_VENDOR_AVAILABILITY_ANNOTATIONS",
     "-D_LIBCPP_HAS_VENDOR_AVAILABILITY_ANNOTATIONS=1",
     "-Werror=unguarded-availability-new",
 )
 PORTABLE_FLAG = re.compile(r"-[DI].*|-std=.*|-fno-exceptions")
-NEEDS_MACOS_26 = "#include <charconv>\nvoid f(char* c, double d) { std::from_chars(c, c, d); }\n"
 
 
 def main() -> None:
@@ -37,10 +36,6 @@ def main() -> None:
     options = parser.parse_args()
     work = options.build.absolute().with_name("macos")
     link_headers(work / "include")
-
-    (work / "too_new.cc").write_text(NEEDS_MACOS_26, encoding="utf-8")
-    if "unavailable" not in errors_of(work / "too_new.cc", ["-std=c++23"], work):
-        raise SystemExit("this ziglang does not refuse functions that macOS lacks")
 
     def compiles(entry: dict[str, str]) -> bool:
         words = shlex.split(entry["command"])

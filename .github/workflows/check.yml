@@ -63,7 +63,7 @@ jobs:
       matrix:
         include:
           - { name: aarch64, runner: ubuntu-24.04-arm }
-          - { name: macos, runner: macos-15 }
+          - { name: macos, runner: macos-26 }
     name: ${{ matrix.name }}
     runs-on: ${{ matrix.runner }}
     continue-on-error: true
