@@ -372,7 +372,6 @@ def _commands() -> Iterator[str]:
     yield _table(("Argument", "Description"), _arguments(shared))
     yield from _command(cli._parser(None), _arguments(shared))
     yield "## Kafka's tools"
-    yield "These tools work like Kafka's, with [a few differences](command-line.md#kafkas-tools)."
     # kafka-server-start has no parser: it passes its arguments to the server.
     tools = [name for name in tool.TOOLS if name != "kafka-server-start"]
     yield _table(("Tool", "Options"), ((f"`pabal {one}`", _tool_options(one)) for one in tools))
