@@ -114,7 +114,7 @@ def test_the_programs_in_the_wheel_run(bare: Path) -> None:
 
 
 def test_the_guides_recipe_for_ci_builds_the_wheel_once(wheel: Path, tmp_path: Path) -> None:
-    (recipe,) = (code for code in blocks(read_page("guides/install"), "sh") if "PABAL_URL" in code)
+    (recipe,) = (code for code in blocks(read_page("CONTRIBUTING"), "sh") if "PABAL_URL" in code)
     # In this repository, `make wheel` copies what the real one has built.
     origin = tmp_path / "origin"
     git(tmp_path, "init", "--initial-branch=pinned", str(origin))
