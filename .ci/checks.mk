@@ -13,14 +13,15 @@ CHECK_WITH = CXX=$(1) $(CONFIGURE_SANITIZED) -B build/$(1)-$(2) -D$(2)=ON && \
 
 .PHONY: check-aarch64 check-all check-bare check-buckets check-compilers check-databases \
     check-engines check-exhaustive check-faults check-image check-kerberos check-kubernetes \
-    check-macos check-newest check-oldest check-passage check-places check-procedures check-pytest \
-    check-races check-releases check-reports check-seeds check-shop check-threads check-wheels
+    check-macos check-newest check-oldest check-passage check-places check-power check-procedures \
+    check-pytest check-races check-releases check-reports check-seeds check-shop check-threads \
+    check-wheels
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
     check-buckets check-image check-engines check-passage check-kubernetes check-newest \
     check-oldest check-pytest check-races check-threads check-kerberos check-releases check-places \
-    check-procedures
+    check-power check-procedures
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -38,6 +39,12 @@ check-shop: $(VENV)/.test $(VENV)/.installed
 check-races: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))
 check-races: $(VENV)/.test $(VENV)/.installed
 	PABAL_RACE_ROUNDS=$(MINUTES) $(PYTEST) -n 0 -x tests/system/chaos/races_test.py
+
+# Losses of power under a lone server, on loop devices. With its own namespace, the run leaves no
+# mount behind, even if it is killed.
+check-power: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))
+check-power: $(VENV)/.test-short $(PRODUCT)
+	PABAL_POWER=1 unshare --mount $(PYTEST_WITH_EXHAUSTIVE) -n 0 -rP tests/system/chaos/power_test.py
 
 # Random reports over each kind of database, against their SQL.
 check-reports: databases $(VENV)/.test $(VENV)/.installed
