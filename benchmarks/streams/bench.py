@@ -88,11 +88,12 @@ def _frame(batch: pabal.ArrowBatch | polars.DataFrame) -> polars.DataFrame:
 class Bench:
     """The broker. It ends with ``stack``."""
 
-    def __init__(self, stack: ExitStack, options: Options) -> None:
+    def __init__(self, stack: ExitStack, options: Options, *, syncs: bool = True) -> None:
         self.runs = range(options.runs)
         self.options = options
         self._numbers = itertools.count()
-        self.servers = f"127.0.0.1:{stack.enter_context(closing(Pabal(BROKER))).port}"
+        config = BROKER if syncs else {**BROKER, "pabal.sync.replicas": "none"}
+        self.servers = f"127.0.0.1:{stack.enter_context(closing(Pabal(config))).port}"
         self.admin = stack.enter_context(pabal.Admin(self.servers))
         self.producer = stack.enter_context(pabal.Producer(self.servers, batch_size=256 << 10))
         self.create_topic("customers")

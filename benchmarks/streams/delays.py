@@ -5,8 +5,9 @@ from __future__ import annotations
 import random
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import polars
 
@@ -21,14 +22,24 @@ TICK_SECONDS = 0.002
 
 def latency(bench: Bench, count: int) -> Iterator[Figure]:
     """Single records pass the job map, while its thread handles half of what it could."""
-    with Application(PABAL, bench.servers) as application:
-        half = bench.measure(application, "map", count, **AT_LEAST_ONCE).wall / 2
-        runs = [_probe(bench, application, records.orders(count), half) for _ in bench.runs]
-    for rank, goal in (50, 2), (99, 10):
-        values = [statistics.quantiles(ms, n=100, method="inclusive")[rank - 1] for ms, _ in runs]
-        yield Figure(f"record to result: p{rank}, ms", values, most=goal)
+    with ExitStack() as stack:
+        sides = [
+            (side, stack.enter_context(Application(PABAL, side.servers)))
+            for side in (bench, Bench(stack, bench.options, syncs=False))
+        ]
+        rates = [side.measure(one, "map", count, **AT_LEAST_ONCE).wall for side, one in sides]
+        half, orders = rates[0] / 2, records.orders(count)
+        pairs = [[_probe(*side, orders, half) for side in sides] for _ in bench.runs]
+    runs, unsynced = zip(*pairs, strict=True)
+    yield Figure("record to result: p50, ms", _percentiles(runs, 50), most=2)
+    tails = _percentiles(runs, 99), _percentiles(unsynced, 99)
+    yield Figure("record to result: p99, ms", tails[0], "without syncs", tails[1], most=3)
     loads = [load for _, load in runs]
     yield Figure("its load: records per second", loads, "half the capacity", [half])
+
+
+def _percentiles(runs: Iterable[tuple[list[float], float]], rank: int) -> list[float]:
+    return [statistics.quantiles(ms, n=100, method="inclusive")[rank - 1] for ms, _ in runs]
 
 
 def _probe(
