@@ -78,7 +78,7 @@ def parse_arguments() -> argparse.Namespace:
         default=[],
         metavar="TEXT",
         help="only rows of summary, shards, matrix, request_cost, cliffs, quiet and streams with "
-        "TEXT in their name; repeatable",
+        "TEXT in their name, whose ends are ^ and $; repeatable",
     )
     add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")

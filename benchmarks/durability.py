@@ -63,7 +63,7 @@ def sequential_rate(total: int = 512 << 20) -> float:
         try:
             began = time.perf_counter()
             for position in range(0, total, len(chunk)):
-                os.pwrite(descriptor, chunk, position)
+                os.pwrite(descriptor, chunk[: total - position], position)
                 os.fdatasync(descriptor)
             return total / (time.perf_counter() - began)
         finally:

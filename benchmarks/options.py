@@ -38,8 +38,9 @@ class Options:
         return ["pabal", "Kafka"] if self.kafka else ["pabal"]
 
     def select(self, names: Collection[str]) -> list[str]:
-        """The names that contain one of the texts in `cells`; all if there are none."""
-        selected = [name for name in names if any(text in name for text in self.cells or [""])]
+        """The names that contain a text of `cells`, in which ^ and $ are their ends; or all."""
+        texts = self.cells or [""]
+        selected = [name for name in names if any(text in f"^{name}$" for text in texts)]
         if not selected:
             raise SystemExit("\n  ".join(["--cell matches none of these rows:", *names]))
         return selected

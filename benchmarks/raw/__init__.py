@@ -15,6 +15,7 @@ CORE = SOURCES.parents[1] / "cpp"
 LINKING = {
     "tls_server": ("-lssl", "-lcrypto"),
     "count_allocations": ("-shared", "-fPIC"),
+    "time_commits": ("-shared", "-fPIC"),
     "decompress": (f"-I{CORE}", f"{CORE}/base/crc32c.cc", "-llz4", "-lzstd"),
 }
 CORES = tuple(sorted(os.sched_getaffinity(0)))

@@ -300,9 +300,9 @@ CALLS = (
     _copies("restore", SHELL, _restore_in_the_shell, KCAT, peers.kcat_produce, 500_000),
     _copies("link", PYTHON, _link, CONFLUENT, lambda g: peers.copy(g, FAR), 100_000),
     _uncounted("source of JSON lines", PYTHON, _connect_source,
-               "`write`", _write(lambda g: g.json_lines), 30_000),
+               "`write`", _write(lambda g: g.json_lines), 1_000_000),
     _uncounted("sink of CSV", PYTHON, _connect_sink,
-               "`to_csv`", lambda g: g.topic.to_csv(f"{g.output}.csv"), 30_000),
+               "`to_csv`", lambda g: g.topic.to_csv(f"{g.output}.csv"), 1_000_000),
 
     _keys("spread", lambda g: explore.spread(g.keys, 12)),
     _keys("add partitions", lambda g: explore.add_partitions(g.keys, 12, 16)),

@@ -17,6 +17,7 @@ from benchmarks.summary.calls import CALLS
 from benchmarks.summary.cold_reads import ALONE, BYSTANDER
 from benchmarks.summary.programs import RAW
 from benchmarks.summary.turns import PABAL, WARM_SHARE, Run, compiler_share
+from benchmarks.summary.warm_producer import DISK
 
 TEMPLATE = Path(__file__).with_name("template.txt")
 CALLS_SECTION = re.compile(r"(?:## Calls\n.*)?## Where pabal is not ahead\n", re.DOTALL)
@@ -97,7 +98,10 @@ class Result:
         labels = ("thousand records/s", "ratio", "processor time", "ratio", *_latency_columns())
         cells = self.cells([*LABELS, *PERCENTILES])
         named = (f"{label} {cell}" for label, cell in zip(labels, cells, strict=True) if cell)
-        return f"{self.name}: {', '.join(named).replace('**', '')}"
+        disk = (
+            ["disk alone {}, ratio {}".format(*self.beside("rate", DISK))] if self.has(DISK) else []
+        )
+        return f"{self.name}: {', '.join((*named, *disk)).replace('**', '')}"
 
 
 def _latency_columns() -> list[str]:

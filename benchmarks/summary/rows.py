@@ -21,7 +21,7 @@ from benchmarks.options import Options
 from benchmarks.page import machine
 from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
-from benchmarks.summary import calls, frames, objects, page, programs
+from benchmarks.summary import calls, frames, objects, page, programs, warm_producer
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
@@ -47,6 +47,7 @@ BASELINE = "other release"  # Ends the names of the rows that need --baseline-py
 OBJECT_COUNT = 200_000
 PACED = f"{PACED_RATE:,} records/s"
 PACED_COUNT = 10 * PACED_RATE  # Enough to fill a segment.
+WARM_COUNT = 500_000  # Eight times the size of a journal.
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,11 @@ def _producer(client: Client, count: int, seconds: float, **settings: object) ->
 def _equally_durable(flush_messages: int, count: int) -> Row:
     sides = partial(producing, one_broker, java_producer, flush_messages=flush_messages)
     return Row("one", sides, count, 200)
+
+
+def _warm(producers: int, *, has_keys: bool = False) -> Row:
+    sides = partial(warm_producer.beside_kafka, producers=producers, has_keys=has_keys)
+    return Row("one", sides, WARM_COUNT, 200)
 
 
 def _compressed(client: Client, codec: str, count: int) -> Row:
@@ -140,6 +146,11 @@ ROWS = {
     "Java producer": _producer(java_producer, 1_000_000, 300),
     "Java producer, both sync": _equally_durable(1, 300_000),
     "Java producer, neither syncs": _equally_durable(2**62, 1_000_000),
+    "warm Java producer": _warm(1),
+    "warm Java producer, keys": _warm(1, has_keys=True),
+    "4 warm Java producers": _warm(4),
+    "4 warm Java producers, keys": _warm(4, has_keys=True),
+    "commits under the warm producer": Row("one", warm_producer.commits, WARM_COUNT, 60),
     "librdkafka producer": _producer(confluent_producer, 500_000, 200),
     "Java producer, lz4": _compressed(java_producer, "lz4", 400_000),
     "librdkafka producer, zstd": _compressed(confluent_producer, "zstd", 300_000),
