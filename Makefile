@@ -123,7 +123,7 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
-# `make bench-summary` writes docs/reference/performance.md and its picture, in up to two hours.
+# `make bench-summary` renews docs/reference/performance.md and benchmarks/SUMMARY.md, in two hours.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 
@@ -131,7 +131,7 @@ bench-short: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks --short $(BENCH_FLAGS)
 
 bench-summary: $(VENV)/.test $(VENV)/.installed
-	$(BIN)/python -m benchmarks summary --page docs/reference/performance.md $(BENCH_FLAGS)
+	$(BIN)/python -m benchmarks summary publish $(BENCH_FLAGS)
 
 clean:
 	rm -rf build dist $(VENV)

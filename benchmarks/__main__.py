@@ -43,21 +43,21 @@ TABLES_WITH_OPTIONS = {
     "streams": "streams.rows",
 }
 NAMES = (*page.SECTIONS, *TABLES, *TABLES_WITH_OPTIONS, "summary", "page")
+PUBLISH = "publish"  # It changes committed files, so it runs only if it is named.
 
 
 def parse_arguments() -> argparse.Namespace:
     """Returns the checked command line."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks", description=__doc__)
     add = parser.add_argument
-    add("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)}")
-    add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
     add(
-        "--page",
-        type=Path,
-        metavar="FILE",
-        help="the page of summary, with its picture beside it (default FOLDER/summary.md); "
-        "with the name page, it is written from the saved figures",
+        "names",
+        nargs="*",
+        metavar="NAME",
+        help=f"of {', '.join(NAMES)}; or {PUBLISH}, which puts the saved rows of summary into the "
+        "manual's pages",
     )
+    add("--runs", type=int, help="runs of each figure (default 3, or 1 with --short)")
     add = parser.add_argument_group(f"options of summary, {', '.join(page.SECTIONS)}").add_argument
     add(
         "--short",
@@ -80,7 +80,7 @@ def parse_arguments() -> argparse.Namespace:
         help="only rows of summary, shards, matrix, request_cost, cliffs, quiet and streams with "
         "TEXT in their name, whose ends are ^ and $; repeatable",
     )
-    add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
+    add("--resume", action="store_true", help="skip the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")
     add(
         "--baseline-python",
@@ -125,17 +125,15 @@ def parse_arguments() -> argparse.Namespace:
     )
     arguments = parser.parse_args()
     for name in arguments.names:
-        if name not in NAMES:
+        if name not in (*NAMES, PUBLISH):
             parser.error(f"unknown benchmark {name}; expected one of {', '.join(NAMES)}")
     for name in ("runs", "seconds", "soak_minutes", "records", "kafka_seconds"):
         if (value := getattr(arguments, name)) is not None and value <= 0:
             parser.error(f"--{name.replace('_', '-')} must be positive, got {value}")
     if (least := min([*arguments.keys, *arguments.kafka_keys])) <= 0:
         parser.error(f"--keys and --kafka-keys must be positive, got {least}")
-    if arguments.resume and arguments.names not in (["matrix"], ["summary"]):
+    if arguments.resume and set(arguments.names) - {PUBLISH} not in ({"matrix"}, {"summary"}):
         parser.error("--resume continues either summary or matrix: name one of them")
-    if (path := arguments.page) and (path.suffix != ".md" or not path.parent.is_dir()):
-        parser.error(f"--page must be a .md file in a folder that exists, got {path}")
     for name in ("baseline", "baseline_python"):
         if (path := getattr(arguments, name)) and not path.is_file():
             parser.error(f"--{name.replace('_', '-')} {path} is not a file")
@@ -167,10 +165,10 @@ def main() -> None:
     for name in names:
         if name == "summary":
             module = importlib.import_module("benchmarks.summary.rows")
-            module.run(options, folder, arguments.page, resume=arguments.resume)
+            module.run(options, folder, resume=arguments.resume)
             continue
-        if name == "page" and arguments.page:
-            importlib.import_module("benchmarks.summary.rows").draw(folder, arguments.page)
+        if name == PUBLISH:
+            importlib.import_module("benchmarks.summary.publishing").publish(folder)
             continue
         if name in TABLES:
             importlib.import_module(f"benchmarks.{name}").run(options.runs)

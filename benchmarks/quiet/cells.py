@@ -26,7 +26,7 @@ from benchmarks.quiet.traffic import (
 from benchmarks.report import number, progress, table
 from benchmarks.request_counts import ALLOCATIONS, WAKE_UPS, AllocationCounter
 from benchmarks.summary.brokers import CONFIG, JAVA_OPTIONS, KAFKA
-from benchmarks.summary.page import percent
+from benchmarks.summary.results import percent
 from benchmarks.summary.turns import PABAL, Run, Stage, compare, compiler_share
 from pabal.cluster._process import ServerProcess
 from support.server_processes import CLUSTER_ID, Servers, launcher_of

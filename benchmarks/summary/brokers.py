@@ -50,8 +50,8 @@ JAVA_OPTIONS = (
 SMALL_FETCH_BYTES = 16_384
 # Java compiles code by the number of its calls, so small requests warm Kafka up much sooner.
 WARM_UP_RECORDS = 50_000
-# Keys of `Run.details`: the two parts of the limit for compressed batches, in the unit of the cost.
-DECOMPRESSING, WRITING = "decompressing", "writing"
+# Keys of `Run.controls`: the limit for compressed batches and its parts, in the unit of the cost.
+LIMIT, DECOMPRESSING, WRITING = "limit", "decompressing", "writing"
 
 
 @dataclass(frozen=True)
@@ -241,8 +241,9 @@ def compressing(client: Client, codec: str, stage: Stage, count: int) -> Sides:
             seconds = float(subprocess.check_output([program, *segments]))
         with side.topic() as topic:
             uncompressed = _measure(client, side, topic, count)
-        run.details[DECOMPRESSING] = seconds / gigabytes
-        run.details[WRITING] = uncompressed.cost * written / gigabytes
+        decompressing, writing = seconds / gigabytes, uncompressed.cost * written / gigabytes
+        run.controls = {DECOMPRESSING: (0, decompressing), WRITING: (0, writing)}
+        run.controls[LIMIT] = run.cost, decompressing + writing
         return run
 
     return {**producing(one_broker, compressed, stage, count), PABAL: measure}

@@ -6,6 +6,7 @@ import json
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -14,12 +15,12 @@ import confluent_kafka
 import orjson
 import polars
 from confluent_kafka import admin
-from confluent_kafka.schema_registry import SchemaRegistryClient, avro, protobuf
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient, avro, protobuf
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf.type_pb2 import Field
 
 import pabal
-from benchmarks.summary.call_inputs import AVRO, FAR, Given
+from benchmarks.summary.call_inputs import AVRO, Given
 from benchmarks.summary.objects import PARTITIONS
 
 # With the defaults, librdkafka would idle at the end of a topic, and whenever its queue is full.
@@ -29,20 +30,6 @@ producer = confluent_kafka.Producer({"bootstrap.servers": sys.argv[1]})
 for line in sys.stdin.buffer:
     producer.produce(sys.argv[2], line[:-1])
 producer.flush()"""
-_STREAM_SCRIPT = """import confluent_kafka, orjson, sys
-_, address, source, target, count = sys.argv
-place = {"bootstrap.servers": address}
-brisk = {"fetch.wait.max.ms": 10, "fetch.queue.backoff.ms": 5}
-consumer = confluent_kafka.Consumer({"group.id": target, **place, **brisk})
-consumer.assign([confluent_kafka.TopicPartition(source, n, 0) for n in range(%d)])
-producer, left = confluent_kafka.Producer({"queue.buffering.max.messages": 0, **place}), int(count)
-while left:
-    for record in consumer.consume(min(5000, left), 1):
-        left -= 1
-        row = orjson.loads(record.value())
-        producer.produce(target, orjson.dumps({"total": row["cups"] * row["price"]}), record.key())
-producer.flush()
-consumer.close()"""
 
 
 def _produce(given: Given, records: Iterable[tuple[Any, Any]]) -> None:
@@ -53,8 +40,7 @@ def _produce(given: Given, records: Iterable[tuple[Any, Any]]) -> None:
 
 
 def _consumer(given: Given, topic: str) -> closing[confluent_kafka.Consumer]:
-    address = given.source if topic == FAR else given.address
-    settings = {"bootstrap.servers": address, "group.id": given.group, **_BRISK}
+    settings = {"bootstrap.servers": given.address, "group.id": given.group, **_BRISK}
     consumer = confluent_kafka.Consumer(settings)
     consumer.assign([confluent_kafka.TopicPartition(topic, n, 0) for n in range(PARTITIONS)])
     return closing(consumer)
@@ -112,19 +98,20 @@ def read_avro(given: Given) -> list[Any]:
 
 
 def read_protobuf(given: Given) -> list[Any]:
-    """Reads the messages, and makes neither dicts nor a frame of them."""
+    """Reads the messages."""
     return _decode(given, given.protobuf.name, protobuf.ProtobufDeserializer(Field))
 
 
-def copy(given: Given, topic: str = "") -> None:
+def frame_of_protobuf(given: Given) -> polars.DataFrame:
+    """Reads the messages, and makes a column of each field that they set."""
+    messages = read_protobuf(given)
+    names = ("name", "number", "oneof_index", "json_name", "packed")
+    return polars.DataFrame({name: list(map(attrgetter(name), messages)) for name in names})
+
+
+def copy(given: Given) -> None:
     """Sends the keys and values of one topic to another."""
-    records = _records(given, topic or given.topic.name)
-    _produce(given, ((one.key(), one.value()) for one in records))
-
-
-def write_lines(given: Given) -> None:
-    """Sends the lines of a file."""
-    _produce(given, ((None, line) for line in given.json_lines.read_bytes().splitlines()))
+    _produce(given, ((one.key(), one.value()) for one in _records(given, given.topic.name)))
 
 
 def transact(given: Given) -> pabal.Topic:
@@ -137,10 +124,10 @@ def transact(given: Given) -> pabal.Topic:
     return given.target
 
 
-def store_schemas(given: Given) -> None:
-    """Sends each schema and waits for it, as a registry must at least."""
-    for subject, schema in given.schemas().items():
-        _produce(given, [(subject, orjson.dumps(schema))])
+def register_schemas(given: Given) -> list[int]:
+    """Registers each schema under its subject."""
+    client, schemas = _registry(given), given.schemas().items()
+    return [client.register_schema(name, Schema(json.dumps(one))) for name, one in schemas]
 
 
 def look_up_schemas(given: Given) -> list[Any]:
@@ -148,26 +135,13 @@ def look_up_schemas(given: Given) -> list[Any]:
     return list(map(_registry(given).get_schema, given.schema_ids))
 
 
-def survey(given: Given) -> list[Any]:
-    """Lists the topics, and the start and end of each partition."""
-    client = given.confluent_admin
-    topics = client.list_topics().topics.items()
-    places = [confluent_kafka.TopicPartition(name, n) for name, t in topics for n in t.partitions]
-    ends = (admin.OffsetSpec.earliest(), admin.OffsetSpec.latest())
-    asked = (client.list_offsets(dict.fromkeys(places, end)) for end in ends)
-    return [future.result() for futures in asked for future in futures.values()]
-
-
-def dump(given: Given) -> None:
-    """Saves the values in a file, without offsets, checksums or a sync."""
-    with given.output.open("wb") as file:
-        file.writelines(one.value() for one in _records(given, given.topic.name))
-
-
-def poll(given: Given) -> list[Any]:
-    """Handles one record at a time, and joins no group."""
+def poll_in_a_group(given: Given) -> list[Any]:
+    """Handles one record at a time in a new group, and commits at the end."""
+    settings = {"group.protocol": "consumer", "auto.offset.reset": "earliest", **_BRISK}
     values: list[Any] = []
-    with _consumer(given, given.topic.name) as consumer:
+    place = {"bootstrap.servers": given.address, "group.id": given.group}
+    with closing(confluent_kafka.Consumer(place | settings)) as consumer:
+        consumer.subscribe([given.topic.name])
         while len(values) < given.count:
             if (record := consumer.poll(1)) is not None:
                 values.append(orjson.loads(record.value()))
@@ -239,12 +213,6 @@ def script(given: Given) -> None:
     """Sends the lines from a new Python process."""
     words = (sys.executable, "-c", _SCRIPT, given.address, given.target.name)
     given.run(*words, stdin=given.json_lines)
-
-
-def stream_script(given: Given) -> None:
-    """Sends the total of each order from a new process, without a group or transactions."""
-    words = (given.address, given.topic.name, given.target.name, given.count)
-    given.run(sys.executable, "-c", _STREAM_SCRIPT % PARTITIONS, *words)
 
 
 def kcat_produce(given: Given) -> None:

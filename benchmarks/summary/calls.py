@@ -1,14 +1,13 @@
-"""Each feature through Python, asyncio and the shell, small and large, beside a peer.
+"""Each feature through Python, asyncio and the shell, small and large.
 
-A call is timed as a whole, by the clock. To add a row, add a `Call` to `CALLS`.
+A call is timed as a whole, by the clock. It has a peer only if another tool does the same job.
+To add a row, add a `Call` to `CALLS`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import inspect
-import os
-import resource
 import sys
 import time
 from collections.abc import Callable
@@ -27,7 +26,7 @@ from benchmarks.console import Tab
 from benchmarks.summary import call_peers as peers
 from benchmarks.summary.call_inputs import AVRO, FAR, Given
 from benchmarks.summary.objects import AIOKAFKA, CONFLUENT
-from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
+from benchmarks.summary.turns import PABAL, Run, Sides, Stage
 from pabal import Topic, backup, explore, restore
 from pabal.connect import CsvSink, JsonLinesSource, Worker
 from pabal.registry_client import RegistryClient
@@ -47,13 +46,13 @@ Work = Callable[[Given], Any]  # May be `async`. See `_handled` for its result.
 
 @dataclass(frozen=True)
 class Call:
-    """The same work in two ways."""
+    """Some work, and the same in another way if there is one."""
 
     name: str
     interface: str
     own: Work
     peer: str
-    other: Work
+    other: Work | None
     large: int
     small: int = 1000
     prepare: Callable[[Given], object] = lambda _: None
@@ -153,10 +152,6 @@ def _work_in_the_shell(given: Given) -> Path:
     return given.shell(*words, then=("--", "echo"))
 
 
-def _echo_each_line(given: Given) -> Path:
-    return given.run("xargs", "-n", 1, "echo", stdin=given.json_lines)
-
-
 def _back_up(given: Given) -> None:
     given.shell("backup", given.output.with_name("backups"), "--topics", given.topic.name)
 
@@ -234,13 +229,14 @@ def _lag(given: Given) -> int:
 
 _POLARS, _FRAME = "Polars, then `write`", "`to_polars`, then Polars"
 _SCRIPT = f"a script with {CONFLUENT}"
+_NO_PEER = ("", None)
 _queue = partial(Call, "queue", prepare=Given.new_queue)
 _copies = partial(Call, prepare=Given.delete_copies)
 _uncounted = partial(Call, is_counted=False)
 
 
-def _keys(name: str, own: Work) -> Call:
-    return _uncounted(name, PYTHON, own, "Polars' `group_by`", peers.count_keys, 5_000_000, 10_000)
+def _keys(name: str, own: Work, peer: str, other: Work | None) -> Call:
+    return _uncounted(name, PYTHON, own, peer, other, 5_000_000, 10_000)
 
 
 # fmt: off
@@ -261,7 +257,7 @@ CALLS = (
     Call("write Protobuf", PYTHON, _write_protobuf, CONFLUENT, peers.write_protobuf, 30_000),
     Call("transactions", PYTHON, _transact, CONFLUENT, peers.transact, 50, 1),
     Call("transactions", ASYNCIO, _transact_in_asyncio, AIOKAFKA, peers.transact_in_asyncio, 50, 1),
-    Call("register schemas", PYTHON, _register, "a `flush` for each", peers.store_schemas, 50, 1),
+    Call("register schemas", PYTHON, _register, CONFLUENT, peers.register_schemas, 50, 1),
     Call("look up schemas", PYTHON, _look_up, CONFLUENT, peers.look_up_schemas, 100, 1),
 
     Call("read JSON", PYTHON, lambda g: g.topic.read().values, CONFLUENT, peers.read, 200_000),
@@ -274,45 +270,45 @@ CALLS = (
     Call("read Protobuf", PYTHON, lambda g: g.protobuf.read().values,
          CONFLUENT, peers.read_protobuf, 30_000),
     Call("Protobuf into Polars", PYTHON, lambda g: g.protobuf.to_polars(),
-         CONFLUENT, peers.read_protobuf, 30_000),
+         CONFLUENT, peers.frame_of_protobuf, 30_000),
     _uncounted("export CSV", PYTHON, lambda g: g.topic.to_csv(f"{g.output}.csv"),
                _FRAME, lambda g: g.topic.to_polars().write_csv(g.output), 1_000_000),
     _uncounted("export Parquet", PYTHON, lambda g: g.topic.to_parquet(f"{g.output}.parquet"),
                _FRAME, lambda g: g.topic.to_polars().write_parquet(g.output), 500_000),
     _uncounted("search", PYTHON, lambda g: g.topic.search("price < 10", limit=None), CONFLUENT,
                lambda g: [row for row in peers.read(g) if row["price"] < 10], 200_000),
-    _uncounted("search", SHELL, _consume("--where", "price < 10"), KCAT, _kcat(), 1_000_000),
+    _uncounted("search", SHELL, _consume("--where", "price < 10"), *_NO_PEER, 1_000_000),
 
-    Call("service", PYTHON, _run("consumer"), CONFLUENT, peers.poll, 50_000),
-    Call("service", ASYNCIO, _run_in_asyncio("consumer"), AIOKAFKA, peers.read_in_asyncio, 50_000),
+    Call("service", PYTHON, _run("consumer"), CONFLUENT, peers.poll_in_a_group, 50_000),
+    Call("service", ASYNCIO, _run_in_asyncio("consumer"), *_NO_PEER, 50_000),
     _queue(PYTHON, _run("queue"), CONFLUENT, peers.work, 100_000),
     _queue(ASYNCIO, _run_in_asyncio("queue"), CONFLUENT, peers.work, 100_000),
-    _queue(SHELL, _work_in_the_shell, "xargs", _echo_each_line, 300, 10),
-    Call("stream program", SHELL, _run_program, _SCRIPT, peers.stream_script, 200_000),
+    _queue(SHELL, _work_in_the_shell, *_NO_PEER, 300, 10),
+    Call("stream program", SHELL, _run_program, *_NO_PEER, 200_000),
 
     Call("wait for records", PYTHON, lambda g: g.topic.wait_for(g.count),
          CONFLUENT, peers.read, 100_000),
     Call("copy a topic", PYTHON, _write(lambda g: g.topic), CONFLUENT, peers.copy, 100_000),
     _uncounted("back up", PYTHON, lambda g: backup(g.address, g.output, topics=g.topic.name),
-               CONFLUENT, peers.dump, 200_000),
-    _uncounted("back up", SHELL, _back_up, KCAT, _kcat(), 1_000_000),
-    _copies("restore", PYTHON, _restore, CONFLUENT, peers.write_lines, 200_000),
-    _copies("restore", SHELL, _restore_in_the_shell, KCAT, peers.kcat_produce, 500_000),
-    _copies("link", PYTHON, _link, CONFLUENT, lambda g: peers.copy(g, FAR), 100_000),
+               *_NO_PEER, 200_000),
+    _uncounted("back up", SHELL, _back_up, *_NO_PEER, 1_000_000),
+    _copies("restore", PYTHON, _restore, *_NO_PEER, 200_000),
+    _copies("restore", SHELL, _restore_in_the_shell, *_NO_PEER, 500_000),
+    _copies("link", PYTHON, _link, *_NO_PEER, 100_000),
     _uncounted("source of JSON lines", PYTHON, _connect_source,
                "`write`", _write(lambda g: g.json_lines), 1_000_000),
     _uncounted("sink of CSV", PYTHON, _connect_sink,
                "`to_csv`", lambda g: g.topic.to_csv(f"{g.output}.csv"), 1_000_000),
 
-    _keys("spread", lambda g: explore.spread(g.keys, 12)),
-    _keys("add partitions", lambda g: explore.add_partitions(g.keys, 12, 16)),
-    _keys("compare partitioners", lambda g: explore.compare(g.keys, 12)),
+    _keys("spread", lambda g: explore.spread(g.keys, 12), "Polars' `group_by`", peers.count_keys),
+    _keys("add partitions", lambda g: explore.add_partitions(g.keys, 12, 16), *_NO_PEER),
+    _keys("compare partitioners", lambda g: explore.compare(g.keys, 12), *_NO_PEER),
 
     Call("lag among topics", PYTHON, _lag, CONFLUENT, peers.lag, 1000, 10),
     _uncounted("list topics", SHELL, lambda g: g.shell("topic", "list"),
                KCAT, lambda g: g.run(KCAT, "-L", "-b", g.address), 1000, 10, lambda g: g.crowd),
     _uncounted("topics in the console", PYTHON, _show_topics,
-               CONFLUENT, peers.survey, 1000, 10, lambda g: g.crowd),
+               *_NO_PEER, 1000, 10, lambda g: g.crowd),
 )
 # fmt: on
 
@@ -328,35 +324,27 @@ def _handled(given: Given, result: Any) -> int:
     return result if isinstance(result, int) else len(result)
 
 
-def _children_seconds() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
-
-
 def _once(call: Call, work: Work, given: Given) -> Run:
     given.renew()
     call.prepare(given)
-    children = _children_seconds()
-    with charged(os.getpid(), given.server.pid) as run:
-        began = time.perf_counter()
-        if inspect.iscoroutine(result := work(given)):
-            result = asyncio.run(result)
-        run.rate = given.count / (time.perf_counter() - began)
-    run.cost = (run.cpu_seconds + _children_seconds() - children) / given.count * 1e6
-    run.details["size"] = given.count
+    began = time.perf_counter()
+    if inspect.iscoroutine(result := work(given)):
+        result = asyncio.run(result)
+    run = Run(milliseconds=1000 * (time.perf_counter() - began))
     assert not call.is_counted or _handled(given, result) == given.count
     given.clear()
     return run
 
 
 def sides(call: Call, stage: Stage, count: int) -> Sides:
-    """The processor time includes that of the broker and of commands."""
+    """Both sides use one broker."""
     given, seconds = Given(stage.row, count), min(RUN_SECONDS, stage.options.seconds or RUN_SECONDS)
 
     def measure(work: Work) -> Run:
         end, runs = time.monotonic() + seconds, []
         while not runs or time.monotonic() < end:
             runs.append(_once(call, work, given))
-        return sorted(runs, key=lambda run: run.rate)[len(runs) // 2]
+        return sorted(runs, key=lambda run: run.milliseconds)[len(runs) // 2]
 
-    return {PABAL: partial(measure, call.own), call.peer: partial(measure, call.other)}
+    works = {PABAL: call.own, call.peer: call.other}
+    return {name: partial(measure, work) for name, work in works.items() if work}

@@ -44,7 +44,7 @@ BATCH_BYTES = 64 << 10
 SEGMENT_BYTES = 64 << 20
 # pabal verifies a stored batch once between two retention checks. Each run has to pay for that.
 FORGETFUL = {"log.retention.check.interval.ms": "1000"}
-# Keys of `Run.details`: the p99 before the backlog is read, and that of the bystander meanwhile.
+# Keys of `Run.controls`: the p99 before the backlog is read, and that of the bystander meanwhile.
 ALONE, BYSTANDER = "p99 alone", "p99 of the bystander"
 
 
@@ -177,8 +177,8 @@ def _measure(
     run.rate = backlog.count / (ended - began)
     run.cost = (run.cpu_seconds - probe_seconds) / backlog.gigabytes
     run.p99 = delays.p99(began, ended)
-    run.details[ALONE] = delays.p99(alone_began, alone_began + ALONE_SECONDS)
-    run.details[BYSTANDER] = control.p99(began, ended)
+    run.controls[ALONE] = run.p99, delays.p99(alone_began, alone_began + ALONE_SECONDS)
+    run.controls[BYSTANDER] = run.p99, control.p99(began, ended)
     return run
 
 

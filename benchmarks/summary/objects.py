@@ -27,7 +27,7 @@ from benchmarks.servers import Pabal
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from pabal.schemas import ProtobufDeserializer, ProtobufSerializer
 
-CONFLUENT, AIOKAFKA, CONSUMER = "confluent-kafka", "aiokafka", "a new consumer"
+CONFLUENT, AIOKAFKA = "confluent-kafka", "aiokafka"
 PARTITIONS = 6
 _BYTES = b"x" * 100
 
@@ -213,6 +213,11 @@ def reading(read: Read, kind: Kind, stage: Stage, count: int) -> Sides:
     return {PABAL: reader(read), CONFLUENT: reader(read_with_confluent)}
 
 
+def handling(stage: Stage, count: int) -> Sides:
+    """`Consumer.run`. No call of another library also runs a handler and commits."""
+    return {PABAL: reading(run_handler, DICTS, stage, count)[PABAL]}
+
+
 def awaited_sends(stage: Stage, count: int) -> Sides:
     """One awaited ``send`` of 100 bytes for each record, which returns a future."""
 
@@ -241,13 +246,4 @@ def small_read(stage: Stage, count: int) -> Sides:
         assert len(topic.read()) == 3
         return time.perf_counter() - began
 
-    def first_poll() -> float:
-        began = time.perf_counter()
-        with pabal.Consumer(topic.name, bootstrap_servers=address, since="earliest") as consumer:
-            assert consumer.poll(30)
-            return time.perf_counter() - began
-
-    def timer(seconds: Callable[[], float]) -> Callable[[], Run]:
-        return lambda: Run(cost=sorted(seconds() for _ in range(count))[count // 2] * 1e6)
-
-    return {PABAL: timer(read), CONSUMER: timer(first_poll)}
+    return {PABAL: lambda: Run(cost=sorted(read() for _ in range(count))[count // 2] * 1e6)}

@@ -17,10 +17,10 @@ from benchmarks.servers import Pabal, compiler_seconds, cpu_seconds, resident_by
 from benchmarks.streams import large_state, systems
 from benchmarks.streams.bench import AT_LEAST_ONCE, Bench
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
-from benchmarks.targets import RawServer, Target, started
+from benchmarks.targets import Target, started
 from python.connect.databases import Postgres
 
-CONFLUENT, DEBEZIUM, RAW = "confluent-kafka", "Debezium", "the raw server"
+CONFLUENT, DEBEZIUM = "confluent-kafka", "Debezium"
 ROWS_PER_COMMIT = 1000
 
 
@@ -164,10 +164,4 @@ def raw_client(stage: Stage, count: int) -> Sides:
             figures = load.measure(min(1, count / 1e6)).throughput()
         return Run(figures["requests"] * BASE.batch_records, figures["cpu_per_gb"])
 
-    def limit() -> Run:
-        """The better figure of the two ways to write: cached is faster, direct is cheaper."""
-        runs = [measure(RawServer(direct=direct)) for direct in (False, True)]
-        return Run(max(run.rate for run in runs), min(run.cost for run in runs))
-
-    broker = stage.enter_context(started(PABAL))
-    return {PABAL: partial(measure, broker), RAW: limit}
+    return {PABAL: partial(measure, stage.enter_context(started(PABAL)))}

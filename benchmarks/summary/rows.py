@@ -1,8 +1,7 @@
-"""Runs the rows within their time, saves each as soon as it is measured, and writes the page."""
+"""Runs the rows within their time, and saves each as soon as it is measured."""
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
 import subprocess
@@ -10,18 +9,17 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
 
 import pabal
 from benchmarks.options import Options
 from benchmarks.page import machine
 from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
-from benchmarks.summary import calls, frames, objects, page, programs, warm_producer
+from benchmarks.summary import calls, frames, objects, programs, results, starts, warm_producer
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
@@ -44,6 +42,9 @@ from system.ecosystem.kafka_connect import DEBEZIUM_VERSION
 
 BACKLOG_COUNT = 2_000_000
 BASELINE = "other release"  # Ends the names of the rows that need --baseline-python.
+JAVA_STAGES = ("streams", "postgres", "one", "three", "start")  # Their peers need Kafka's jars.
+LEAST_RUNS = 3
+MEASURED = "summary.jsonl"  # In the folder of --output.
 OBJECT_COUNT = 200_000
 PACED = f"{PACED_RATE:,} records/s"
 PACED_COUNT = 10 * PACED_RATE  # Enough to fill a segment.
@@ -58,30 +59,35 @@ class Row:
     sides: Callable[[Stage, int], Sides]
     count: int  # Records in a run, unless --records is given.
     seconds: float  # Including start and warm-up. Time that is left goes to the next row.
-    is_quiet: bool = False
+    table: str = "others"  # Of the long page.
     program: str = ""  # A peer that may be missing. The row is then skipped.
 
 
+_one = partial(Row, "one", table="brokers")
+_three = partial(Row, "three", table="brokers")
+_objects = partial(Row, "objects", count=OBJECT_COUNT, seconds=15, table="objects")
+
+
 def _producer(client: Client, count: int, seconds: float, **settings: object) -> Row:
-    return Row("one", partial(producing, one_broker, partial(client, **settings)), count, seconds)
+    return _one(partial(producing, one_broker, partial(client, **settings)), count, seconds)
 
 
 def _equally_durable(flush_messages: int, count: int) -> Row:
     sides = partial(producing, one_broker, java_producer, flush_messages=flush_messages)
-    return Row("one", sides, count, 200)
+    return _one(sides, count, 200)
 
 
 def _warm(producers: int, *, has_keys: bool = False) -> Row:
     sides = partial(warm_producer.beside_kafka, producers=producers, has_keys=has_keys)
-    return Row("one", sides, WARM_COUNT, 200)
+    return _one(sides, WARM_COUNT, 200)
 
 
 def _compressed(client: Client, codec: str, count: int) -> Row:
-    return Row("one", partial(compressing, client, codec), count, 240)
+    return _one(partial(compressing, client, codec), count, 240)
 
 
 def _consumer(client: Client, count: int, seconds: float) -> Row:
-    return Row("one", partial(consuming, client, BACKLOG_COUNT), count, seconds)
+    return _one(partial(consuming, client, BACKLOG_COUNT), count, seconds)
 
 
 def _large_state(job: str, seconds: float) -> Row:
@@ -93,20 +99,24 @@ def _frame(sides: Callable[..., Sides], *, latest: bool) -> Row:
 
 
 def _writing(write: objects.Write, kind: objects.Kind = objects.DICTS) -> Row:
-    return Row("objects", partial(objects.writing, write, kind), OBJECT_COUNT, 15)
+    return _objects(partial(objects.writing, write, kind))
 
 
 def _reading(read: objects.Read, kind: objects.Kind = objects.DICTS) -> Row:
-    return Row("objects", partial(objects.reading, read, kind), OBJECT_COUNT, 15)
+    return _objects(partial(objects.reading, read, kind))
 
 
 def _quiet(consumer: str, seconds: float) -> Row:
-    return Row("three", partial(quiet, consumer), RECORDS, seconds, is_quiet=True)
+    return Row("three", partial(quiet, consumer), RECORDS, seconds, "quiet")
+
+
+def _failover(*, is_controller: bool) -> Row:
+    return Row("start", partial(starts.killed_leader, is_controller=is_controller), 1, 200, "start")
 
 
 def _call(call: calls.Call, count: int) -> Row:
     program = calls.KCAT if call.peer == calls.KCAT else ""
-    return Row("calls", partial(calls.sides, call), count, 10, program=program)
+    return Row("calls", partial(calls.sides, call), count, 10, "calls", program)
 
 
 # A row ends as soon as it has enough warm runs, which usually takes a part of its time. Small
@@ -127,20 +137,20 @@ ROWS = {
     "objects: write, pydantic models": _writing(objects.write_list, objects.MODELS),
     "objects: send, dicts": _writing(objects.send_dicts),
     "objects: send, Protobuf": _writing(objects.send_messages, objects.MESSAGES),
-    "objects: send in asyncio, bytes": Row("objects", objects.awaited_sends, OBJECT_COUNT, 15),
+    "objects: send in asyncio, bytes": _objects(objects.awaited_sends),
     "objects: read().values": _reading(objects.read_values),
     "objects: loop over a topic": _reading(objects.loop_over_topic),
     "objects: consumer, JSON": _reading(objects.consume_json),
     "objects: consumer, Protobuf": _reading(objects.consume_messages, objects.MESSAGES),
-    "objects: consumer.run, JSON": _reading(objects.run_handler),
-    "objects: read of three records, by the clock": Row("objects", objects.small_read, 50, 15),
+    "objects: consumer.run, JSON": _objects(objects.handling),
+    "objects: read of three records, by the clock": _objects(objects.small_read, count=50),
     **{call.row("small"): _call(call, call.small) for call in calls.CALLS},
     **{call.row("large"): _call(call, call.large) for call in calls.CALLS},
     "frame of JSON": _frame(frames.beside_confluent, latest=False),
     "frame of JSON, latest": _frame(frames.beside_confluent, latest=True),
     f"frame of JSON, {BASELINE}": _frame(frames.beside_baseline, latest=False),
     f"frame of JSON, latest, {BASELINE}": _frame(frames.beside_baseline, latest=True),
-    "broker under a raw client": Row("raw", programs.raw_client, 1_000_000, 20),
+    "broker under a raw client": Row("raw", programs.raw_client, 1_000_000, 20, "brokers"),
     "librdkafka producer, small batches": _producer(confluent_producer, 30_000, 300, small=True),
     "Java producer, small batches": _producer(java_producer, 60_000, 200, small=True),
     "Java producer": _producer(java_producer, 1_000_000, 300),
@@ -150,36 +160,38 @@ ROWS = {
     "warm Java producer, keys": _warm(1, has_keys=True),
     "4 warm Java producers": _warm(4),
     "4 warm Java producers, keys": _warm(4, has_keys=True),
-    "commits under the warm producer": Row("one", warm_producer.commits, WARM_COUNT, 60),
+    "commits under the warm producer": _one(warm_producer.commits, WARM_COUNT, 60, table="commits"),
     "librdkafka producer": _producer(confluent_producer, 500_000, 200),
     "Java producer, lz4": _compressed(java_producer, "lz4", 400_000),
     "librdkafka producer, zstd": _compressed(confluent_producer, "zstd", 300_000),
     "Java producer, TLS": _producer(java_producer, 400_000, 300, tls=True),
-    f"1 replica, {PACED}": Row("one", partial(paced, one_broker), PACED_COUNT, 300),
+    f"1 replica, {PACED}": _one(partial(paced, one_broker), PACED_COUNT, 300),
     "Java consumer": _consumer(java_consumer, 2_000_000, 300),
     "librdkafka consumer": _consumer(confluent_consumer, 400_000, 200),
-    "catching up, consumer": Row("one", late_consumer, COLD_COUNT, 180),
-    "catching up, consumer with TLS": Row("one", partial(late_consumer, tls=True), COLD_COUNT, 200),
-    "3 replicas, full speed": Row(
-        "three", partial(producing, three_brokers, java_producer), 400_000, 900
+    "catching up, consumer": _one(late_consumer, COLD_COUNT, 180),
+    "catching up, consumer with TLS": _one(partial(late_consumer, tls=True), COLD_COUNT, 200),
+    "3 replicas, full speed": _three(
+        partial(producing, three_brokers, java_producer), 400_000, 900
     ),
-    f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 600),
-    "catching up, new replica": Row("three", new_replica, COLD_COUNT, 260),
+    f"3 replicas, {PACED}": _three(partial(paced, three_brokers), PACED_COUNT, 600),
+    "catching up, new replica": _three(new_replica, COLD_COUNT, 260),
     "quiet partitions, pabal": _quiet("pabal", 300),
     "quiet partitions, Java": _quiet("Java", 80),
     "quiet partitions, librdkafka": _quiet("librdkafka", 80),
+    "start of a broker": Row("start", starts.start, 1, 30, "start"),
+    "failover of a leader": _failover(is_controller=False),
+    "failover of the controller": _failover(is_controller=True),
 }
 
 
 def conditions(options: Options) -> str:
-    """The machine and the versions."""
+    """The machine, and the versions of the other programs."""
     versions = [f"{name} {version(name)}" for name in ("confluent-kafka", "orjson")]
-    versions.insert(0, f"pabal {pabal.__version__}")
     if options.kafka:
         said = subprocess.run(["java", "-version"], capture_output=True, text=True, check=True)
         java = re.findall(r'version "([^"]+)', said.stderr)[0]
         versions += [f"Kafka {VERSION}", f"Debezium {DEBEZIUM_VERSION}", f"Java {java}"]
-    return f"{machine()}; {', '.join(versions)}"
+    return f"{machine()}, with {', '.join(versions)}"
 
 
 def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str, list[Run]]]]:
@@ -203,50 +215,36 @@ def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str,
                 yield name, runs
 
 
-def run(options: Options, folder: Path, path: Path | None, *, resume: bool) -> None:
-    """Measures the selected rows. With --cell but without --resume, it only prints them."""
+def _trial_reason(name: str, options: Options) -> str:
+    """Says why a measurement is not the one that the pages describe; empty if it is."""
+    if options.records not in (None, ROWS[name].count):
+        return "--records has changed its size"
+    if options.runs < LEAST_RUNS:
+        return f"it has fewer than {LEAST_RUNS} runs"
+    if not options.kafka and ROWS[name].stage in JAVA_STAGES:
+        return "Kafka did not run"
+    return "it compares two releases" if name.endswith(BASELINE) else ""
+
+
+def run(options: Options, folder: Path, *, resume: bool) -> None:
+    """Measures and prints the selected rows, and adds them to those that the folder has."""
     possible = [name for name in ROWS if options.baseline_python or not name.endswith(BASELINE)]
-    names, file = options.select(possible), folder / "summary.json"
+    saved = results.load(folder / MEASURED) if resume or options.cells else {}
+    names = [name for name in options.select(possible) if not (resume and name in saved)]
     for name in [name for name in names if ROWS[name].program]:
         if not shutil.which(ROWS[name].program):
             print(f"{name}: skipped, because {ROWS[name].program} is not installed")
             names.remove(name)
-    saved: dict[str, Any] = {"conditions": conditions(options), "rows": {}}
-    if resume and file.exists():
-        saved = json.loads(file.read_text(encoding="utf-8"))
-        names = [name for name in names if options.cells or name not in saved["rows"]]
-    is_kept, failed = resume or not options.cells, list(names)
-    folder.mkdir(parents=True, exist_ok=True)
+    failed, where = list(names), conditions(options)
     for name, runs in measure(names, options):
         failed.remove(name)
-        print(page.Result(name, runs).line(), flush=True)
-        saved["rows"][name] = {side: list(map(asdict, each)) for side, each in runs.items()}
-        if is_kept:
-            file.write_text(json.dumps(saved) + "\n", encoding="utf-8")
+        count = options.records or ROWS[name].count
+        result = results.reduced(name, runs, count, pabal.__version__, where)
+        print(result.line(), flush=True)
+        if reason := _trial_reason(name, options):
+            print(f"  not saved, because {reason}", flush=True)
+        else:
+            saved[name] = result
+            results.save(folder / MEASURED, saved.values())
     if failed:
         sys.exit(f"these rows failed: {'; '.join(failed)}. --resume measures the missing rows")
-    if is_kept:
-        draw(folder, path)
-
-
-def draw(folder: Path, path: Path | None) -> None:
-    """Writes the page with the rows that are saved in the folder."""
-    file, path = folder / "summary.json", path or folder / "summary.md"
-    if not file.exists():
-        sys.exit(f"{file} does not exist: run `python -m benchmarks summary` first")
-    saved = json.loads(file.read_text(encoding="utf-8"))
-    results = [
-        page.Result(
-            name,
-            {side: [Run(**run) for run in runs] for side, runs in sides.items()},
-            is_of_brokers=row.stage in ("one", "three") and not row.is_quiet,
-            is_quiet=row.is_quiet,
-            is_of_objects=row.stage == "objects",
-            is_of_calls=row.stage == "calls",
-        )
-        for name, row in ROWS.items()
-        if (sides := saved["rows"].get(name))
-    ]
-    has_only_calls = path.exists() and all(result.is_of_calls for result in results)
-    (page.replace_calls if has_only_calls else page.write)(path, results, saved["conditions"])
-    print(f"Wrote {path}, {path.stat().st_size:,} bytes\n", flush=True)

@@ -29,7 +29,11 @@ class Run:
     p50: float = 0.0
     p99: float = 0.0
     p999: float = 0.0
-    details: dict[str, float] = field(default_factory=dict)  # Further figures, by name.
+    milliseconds: float = 0.0  # Of something that is timed as a whole.
+    megabytes: float = 0.0  # Of memory.
+    details: dict[str, float] = field(default_factory=dict)  # Further figures, for the log only.
+    # What else the pages compare with, by name: a figure of this run or 0, and the control's.
+    controls: dict[str, tuple[float, float]] = field(default_factory=dict)
 
 
 Sides = Mapping[str, Callable[[], Run]]  # By name: `PABAL`, and those to compare it with.
@@ -85,11 +89,12 @@ def compare(sides: Sides, count: int, deadline: float) -> dict[str, list[Run]]:
         began = time.monotonic()
         run = sides[name]()
         durations[name] = time.monotonic() - began
-        tail = f", p99 {number(run.p99)} ms" if run.p99 else ""
-        tail += "".join(f", {label} {number(value)}" for label, value in run.details.items())
+        figures = {"rate": run.rate, "cost": run.cost, "p99": run.p99, "ms": run.milliseconds}
+        figures |= run.details | {label: other for label, (_, other) in run.controls.items()}
+        shown = "".join(f"{label} {number(value)}, " for label, value in figures.items() if value)
         print(
-            f"  {purpose}, {name}: {durations[name]:.0f} s, rate {number(run.rate)}, "
-            f"cost {number(run.cost)}, compiler {compiler_share([run]):.0%}{tail}",
+            f"  {purpose}, {name}: {durations[name]:.0f} s, {shown}"
+            f"compiler {compiler_share([run]):.0%}",
             file=sys.stderr,
         )
         return run

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 import tempfile
 from array import array
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from statistics import quantiles
@@ -24,7 +25,8 @@ JAVA_OPTIONS = (
     "-XX:-UseDynamicNumberOfCompilerThreads",
 )
 MOST_WARM_UPS = 10
-DISK = "disk"  # A key of `Run.details`: the records a second that the disk alone takes.
+# Keys of `Run.controls`: the rate of the disk without a broker, and the median of the commits.
+DISK, OWN_MEDIAN = "disk alone", "median"
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,7 @@ def _warm_up(client: raw.Program, load: Load, side: Side) -> None:
     for _ in range(MOST_WARM_UPS):
         with charged(client.pid) as run:
             _measure(client, load, side)
+        print(f"  warm-up, the client: compiler {compiler_share([run]):.0%}", file=sys.stderr)
         if compiler_share([run]) < WARM_SHARE:
             return
 
@@ -69,7 +72,8 @@ def beside_kafka(stage: Stage, count: int, *, producers: int, has_keys: bool) ->
 
     def measure() -> Run:
         run = _measure(client, load, brokers[PABAL])
-        return replace(run, details={DISK: sequential_rate(count * RECORD_BYTES) / RECORD_BYTES})
+        run.controls[DISK] = run.rate, sequential_rate(count * RECORD_BYTES) / RECORD_BYTES
+        return run
 
     others = {name: partial(_measure, client, load, side) for name, side in brokers.items()}
     return {**others, PABAL: measure}
@@ -88,6 +92,7 @@ def commits(stage: Stage, count: int) -> Sides:
         times.write_bytes(b"")
         _measure(client, load, side)
         limits = quantiles(array("q", times.read_bytes()), n=100, method="inclusive")
-        return Run(p50=limits[49] / 1e6, p99=limits[98] / 1e6)
+        p50, p99 = limits[49] / 1e6, limits[98] / 1e6
+        return Run(p99=p99, controls={OWN_MEDIAN: (p99, p50)})
 
     return {PABAL: measure}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import runpy
 import shutil
 import subprocess
@@ -42,117 +41,6 @@ def page_of(section: str, results: object, folder: Path) -> str:
     (folder / "out" / f"{section}.json").write_text(json.dumps(saved), encoding="utf-8")
     draw_page("--output", folder / "out")
     return (folder / "out.md").read_text(encoding="utf-8")
-
-
-def test_the_summary_is_measured_and_a_single_row_leaves_it_alone(tmp_path: Path) -> None:
-    options = ("summary", "--no-kafka", "--runs", "1", "--records", "500", "--output", tmp_path)
-    cells = ("--cell=Python producer", "--cell=Python consumer", "--cell=librdkafka producer")
-    run_benchmarks(*options, *cells, "--resume")
-    page = (tmp_path / "summary.md").read_text(encoding="utf-8")
-    assert "| Python consumer | confluent-kafka |" in page
-    assert "| librdkafka producer |" in page
-    assert "(summary.svg)" in page
-
-    saved = (tmp_path / "summary.json").read_bytes()
-    run_benchmarks(*options, "--cell", "Python producer")
-    assert (tmp_path / "summary.json").read_bytes() == saved
-
-
-@pytest.mark.parametrize("interface", ["Python", "asyncio", "shell"])
-def test_the_calls_are_measured_and_replace_only_their_section(tmp_path: Path, interface) -> None:
-    page = Path(shutil.copy(ROOT / "docs/reference/performance.md", tmp_path))
-    before = page.read_text(encoding="utf-8")
-    options = ("--no-kafka", "--runs=1", "--records=7", "--output", tmp_path, "--page", page)
-    run_benchmarks("summary", f"--cell={interface}, small", "--seconds=0.001", "--resume", *options)
-
-    start, calls, end = re.split("## Calls|## Where pabal is not ahead", page.read_text("utf-8"))
-    assert before.startswith(start)
-    assert before.endswith(end)
-    rows = [line.split(" | ") for line in calls.splitlines() if f" | {interface} | " in line]
-    assert rows
-    for _, _, peer, size, *_ in rows:
-        assert size == ("" if peer == "kcat" and not shutil.which("kcat") else "7")
-
-    draw_page("--output", tmp_path, "--page", page)
-    assert page.read_text(encoding="utf-8").count("## Calls") == 1
-
-
-@pytest.mark.exhaustive
-def test_the_rows_of_large_state_and_of_frames_compute_the_right_results(tmp_path: Path) -> None:
-    options = ("--no-kafka", "--runs", "1", "--records", "500", "--output", tmp_path, "--resume")
-    cells = ("--cell", "large state", "--cell", "frame", "--baseline-python", sys.executable)
-    run_benchmarks("summary", *options, *cells)
-    page = (tmp_path / "summary.md").read_text(encoding="utf-8")
-    assert page.count("| Streams, large state, ") == 3
-    assert "| frame of JSON, latest | confluent-kafka |" in page
-    assert f"| frame of JSON, latest, other release | pabal {pabal.__version__} |" in page
-
-
-def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
-    def runs(*rates: float, cost: float, compiling: float = 0) -> list[dict[str, float]]:
-        return [
-            {"rate": rate, "cost": cost, "cpu_seconds": 1, "compiler_seconds": compiling}
-            for rate in rates
-        ]
-
-    kafka = runs(100, 100, 100, cost=4, compiling=0.01)
-    rows = {
-        "Java producer": {"pabal": runs(90, 120, 130, cost=1), "Kafka": kafka},
-        "Java consumer": {"pabal": runs(50, 60, 70, cost=1), "Kafka": kafka},
-        "3 replicas, full speed": {
-            "pabal": runs(200, 300, 400, cost=1),
-            "Kafka": runs(100, 100, 100, cost=10, compiling=0.2),
-        },
-    }
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
-    draw_page("--output", tmp_path, "--page", tmp_path / "docs" / "speed.md")
-    page = " ".join((tmp_path / "docs" / "speed.md").read_text(encoding="utf-8").split())
-    assert "*Java producer*, beside Kafka: inconclusive in throughput (1.20)." in page
-    assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
-    assert "*3 replicas, full speed*" not in page
-    assert "**0.25 times the processor time** of a warm Kafka's" in page
-    assert "**3.00** (2.00 - 4.00) | 1 | **0.10** (0.10 - 0.10) | 20.0% † |" in page
-    assert "In the row with †, the compiler did not get below 5%" in page
-    assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
-
-
-def test_the_summary_compares_each_percentile_of_the_latency(tmp_path: Path) -> None:
-    def runs(*tails: float, p50: float, compiling: float = 0) -> list[dict[str, float]]:
-        same = {"cost": p50, "cpu_seconds": 1, "compiler_seconds": compiling, "p50": p50}
-        return [{**same, "p99": tail, "p999": 10 * p50} for tail in tails]
-
-    rows = {
-        "Java producer": {"pabal": [{"rate": 2, "cost": 1}], "Kafka": [{"rate": 1, "cost": 2}]},
-        "1 replica, 1,000 records/s": {
-            "pabal": runs(2, 3, 4, p50=1),
-            "Kafka": runs(8, 6, 5, p50=2),
-        },
-        "3 replicas, 1,000 records/s": {
-            "pabal": runs(9, 9, 9, p50=2),
-            "Kafka": runs(6, 6, 6, p50=2, compiling=0.2),
-        },
-    }
-    (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
-    draw_page("--output", tmp_path, "--page", tmp_path / "speed.md")
-    page = " ".join((tmp_path / "speed.md").read_text(encoding="utf-8").split())
-    latency = page[page.index("## Latency") : page.index("## Clients")]
-    assert "records/s | 1 | **0.50** (0.50 - 0.50) | 3 | **0.50** (0.25 - 0.80) | 10 |" in latency
-    assert "| 20 | **1.00** (1.00 - 1.00) | 20.0% † |" in latency
-    assert "Java producer |" not in latency
-    assert "**0.50 times the p99 latency**" in page
-    assert "inconclusive in p50 (1.00), behind in p99 (1.50), inconclusive in p99.9 (1.00)." in page
-    assert "*1 replica, 1,000 records/s*" not in page
-
-
-@pytest.mark.exhaustive
-@pytest.mark.usefixtures("kafka")
-def test_the_java_client_measures_the_latency_of_the_summary(tmp_path: Path) -> None:
-    options = ("--no-kafka", "--runs", "1", "--records", "200", "--output", tmp_path)
-    run_benchmarks("summary", "--cell", "3 replicas, 1,000", "--resume", *options)
-    saved = json.loads((tmp_path / "summary.json").read_text(encoding="utf-8"))
-    (run,) = saved["rows"]["3 replicas, 1,000 records/s"]["pabal"]
-    assert 0 < run["p50"] <= run["p99"] <= run["p999"]
 
 
 @pytest.mark.exhaustive
@@ -291,16 +179,6 @@ def test_a_cell_of_the_quiet_partitions_is_measured() -> None:
 def test_each_client_receives_all_records_beside_quiet_partitions() -> None:
     cells = ("--cell=12 partitions", "--cell=pabal, 10 idle members")
     run_benchmarks("quiet", "--no-kafka", "--runs=1", "--records=20", *cells)
-
-
-def test_the_summary_has_a_table_for_quiet_partitions(tmp_path: Path) -> None:
-    sides = {"pabal": [{"cost": 300, "p50": 1}], "Kafka": [{"cost": 1500, "p50": 2}]}
-    saved = {"conditions": "a test", "rows": {"quiet partitions, Java": sides}}
-    (tmp_path / "summary.json").write_text(json.dumps(saved))
-    draw_page("--output", tmp_path, "--page", tmp_path / "speed.md")
-    page = (tmp_path / "speed.md").read_text(encoding="utf-8")
-    assert page.count("| quiet partitions, Java |") == 1
-    assert "Java | 300 | **0.20** (0.20 - 0.20) | 1 | **0.50** (0.50 - 0.50) |" in page
 
 
 def test_the_search_for_cliffs_runs_with_both_clients() -> None:

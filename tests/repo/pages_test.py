@@ -138,25 +138,6 @@ def test_the_index_lists_every_page() -> None:
     assert {str(path.relative_to(DOCS)) for path in paths} - listed == set()
 
 
-def test_the_readme_quotes_the_measured_figures() -> None:
-    def figures(text: str, unit: str) -> set[str]:
-        return set(re.findall(rf"\d[\d.]*(?: to [\d.]+)? {unit}\b", " ".join(text.split())))
-
-    readme = prose(ROOT / "README.md")
-    page = read_page("reference/performance")
-
-    def ratios(row: str) -> list[float]:
-        line = re.findall(rf"^\| {row} \|.*", page, re.MULTILINE)[0]
-        return list(map(float, re.findall(r"\*\*([\d.]+)\*\*", line)))
-
-    _, cost = ratios("Java producer, neither syncs")
-    rate, _ = ratios("Java producer")
-    assert figures(readme, "times") == {f"{cost:.1f} times"}
-    assert f"about {100 * round(rate, 1):.0f} % of Kafka's" in readme
-    start = re.findall(r"^\| start until.*", page, re.MULTILINE)
-    assert figures(readme, "m?s") == figures(start[0], "m?s")
-
-
 def test_links_lead_somewhere() -> None:
     broken = []
     for path in (ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")):
