@@ -21,7 +21,9 @@ _ROW_GROUP_BYTES = 4 << 20
 
 @dataclass
 class DeltaSink(Location, LakeSink):
-    """Writes topics to Delta tables, exactly once. `Location` and `LakeSink` have the settings.
+    """Writes topics to Delta tables, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     ``path`` is the table. With ``{topic}`` or ``{table}`` in it, each topic has its own.
 

@@ -31,7 +31,9 @@ WHERE database_name = current_database()
 
 @dataclass
 class DuckdbSink(SqlSink):
-    """Keeps tables of DuckDB equal to topics, exactly once. `SqlSink` has more settings.
+    """Keeps tables of DuckDB equal to topics, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

@@ -28,7 +28,9 @@ _NEW_TABLE = {
 
 @dataclass
 class IcebergSink(LakeSink):
-    """Writes topics to Iceberg tables, exactly once. `LakeSink` has more settings.
+    """Writes topics to Iceberg tables, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

@@ -92,7 +92,9 @@ _KINDS = {
 
 @dataclass
 class MysqlSink(SqlSink):
-    """Keeps InnoDB tables equal to topics, exactly once. `SqlSink` has more settings.
+    """Keeps InnoDB tables equal to topics, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

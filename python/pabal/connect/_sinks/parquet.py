@@ -28,7 +28,9 @@ _PAGE_BYTES, _PAGE_CHECK_ROWS = 1 << 20, 1024
 
 @dataclass(kw_only=True)
 class ParquetSink(FileSink):
-    """Writes topics into Parquet files, exactly once. `FileSink` and `Location` have more settings.
+    """Writes topics into Parquet files, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

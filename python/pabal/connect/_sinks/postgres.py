@@ -89,7 +89,9 @@ ORDER BY attnum
 
 @dataclass
 class PostgresSink(SqlSink):
-    """Keeps tables of PostgreSQL equal to topics, exactly once. `SqlSink` has more settings.
+    """Keeps tables of PostgreSQL equal to topics, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

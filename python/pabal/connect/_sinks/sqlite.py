@@ -36,7 +36,9 @@ _to_integer, _to_real, _to_bytes = map(converter, ("int64", "float64", "bytes"))
 
 @dataclass
 class SqliteSink(SqlSink):
-    """Keeps tables of SQLite equal to topics, exactly once. `SqlSink` has more settings.
+    """Keeps tables of SQLite equal to topics, exactly once.
+
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------

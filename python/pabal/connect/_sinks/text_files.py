@@ -122,7 +122,7 @@ def _offset_file(name: str, text: bytes) -> str:
 class JsonLinesSink(_TextSink[bytes]):
     """Writes topics into files with one JSON value per line, exactly once.
 
-    `FileSink` and `Location` have more settings.
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------
@@ -160,7 +160,7 @@ class CsvSink(_TextSink[Row]):
 
     Null is an empty field, and an empty string is ``""``, as is the null of a single column. New
     columns are added at the end.
-    `FileSink` and `Location` have more settings.
+    docs/reference/connector-settings.md lists all its settings.
 
     Parameters
     ----------
