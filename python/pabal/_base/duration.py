@@ -48,10 +48,10 @@ def seconds(duration: Duration, name: str) -> float:
         value = duration.total_seconds()
     elif isinstance(duration, int | float) and not isinstance(duration, bool):
         value = float(duration)
+    elif isinstance(duration, str):
+        raise InvalidTextError(f"{name} must be {DURATION_TEXTS}, not {duration!r}")
     else:
         wanted = f"{name} must be a timedelta or a number of seconds, or {DURATION_TEXTS}"
-        if isinstance(duration, str):
-            raise InvalidTextError(f"{wanted}, not {duration!r}")
         raise TypeError(f"{wanted}, not {type(duration).__name__}")
     if not value >= 0:  # Also refuses NaN.
         raise ValueError(f"{name} must be 0 or more, not {value:g}")

@@ -330,7 +330,7 @@ def test_invalid_arguments_are_refused(cluster: pabal.Cluster) -> None:
     admin = cluster.admin()
     with pytest.raises(TypeError, match="cannot be pickled"):
         pickle.dumps(admin)
-    with pytest.raises(TypeError, match="timedelta or a number"):
+    with pytest.raises(TypeError, match="timeout must be a text such as"):
         admin.list_topics(timeout="soon")  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="expected a mapping of offsets by partition, not list"):
         admin.delete_records([("t", 0)])  # type: ignore[arg-type]

@@ -326,7 +326,7 @@ def test_a_broker_may_be_stopped_while_it_starts() -> None:
         broker = cluster.broker(1)
         for _ in range(10):
             broker.kill()
-            with pytest.raises(TypeError, match="timeout must be a timedelta"):
+            with pytest.raises(TypeError, match="timeout must be a text such as"):
                 broker.start(timeout="soon")  # type: ignore[arg-type]
             assert not broker.is_running
             broker._begin()

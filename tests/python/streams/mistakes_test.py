@@ -100,7 +100,7 @@ VALUE_ERRORS = {
 }
 TYPE_ERRORS = {
     "Streams('s', num_stream_treads=2)": "num_stream_threads",
-    "shop.stream('o', Order, idle='1x')": "idle must be a timedelta or a number of seconds",
+    "shop.stream('o', Order, idle='1x')": 'idle must be a text such as "500ms"',
     "orders.filter(True)": 'filter() takes conditions such as col("amount") > 0, not bool',
     "orders.split(len)": 'split() takes conditions such as col("amount") > 0, not builtin',
     "orders.typed(Invoice)": "the rows of orders are not of the type Invoice: there is no column",
