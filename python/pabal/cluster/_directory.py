@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import uuid
 from contextlib import suppress
@@ -62,6 +63,13 @@ class ClusterDirectory:
         """The number of brokers that an earlier run had, including those added to it."""
         found = (path.name.removeprefix("broker-") for path in self.path.glob("broker-*"))
         return max((int(number) + 1 for number in found if number.isdecimal()), default=0)
+
+    def static_voter_count(self) -> int | None:
+        """The number of controllers that an earlier run was started with, if it has left that."""
+        for state in sorted(self.path.glob("broker-*/__cluster_metadata-0/quorum-state")):
+            with suppress(OSError, ValueError, LookupError, TypeError):  # Brokers mend damage.
+                return len(json.loads(state.read_bytes())["currentVoters"]) or None
+        return None
 
     def has_dynamic_voters(self) -> bool:
         """Whether the metadata log of an earlier run names the controllers (KIP-853)."""

@@ -165,6 +165,8 @@ class LocalBackend(Backend):
             brokers = max(brokers, self._directory.broker_count())
         try:
             indexes = self.roster.indexes(brokers)
+            if not has_dynamic_voters:
+                self._check_voters(sum(index not in self.roster.added for index in indexes))
             self.layout.check_size(len(indexes))
             for index in indexes:
                 rack = self.roster.added.get(index, first_racks.get(index))
@@ -174,6 +176,13 @@ class LocalBackend(Backend):
         except BaseException:
             self._abandon()
             raise
+
+    def _check_voters(self, count: int) -> None:
+        if (stored := self._directory.static_voter_count()) not in (None, count):
+            raise ValueError(
+                f"the cluster in {self.data_dir} was created with brokers={stored}: pass that "
+                "again, and call add_broker() or remove_broker() to change its size"
+            )
 
     def open(self, deadline: float, prepare: Callable[[LocalBackend, float], None]) -> None:
         """Start the brokers and call ``prepare``. If either fails, nothing is left behind."""

@@ -84,6 +84,18 @@ def test_topics_and_records_are_kept_in_the_data_directory(tmp_path: Path, isola
         produce(cluster, "kept", 1)
 
 
+@pytest.mark.parametrize(("created", "opened"), [(3, 1), (1, 3)])
+def test_a_data_directory_names_its_number_of_brokers(
+    tmp_path: Path, created: int, opened: int
+) -> None:
+    pabal.Cluster(created, data_dir=tmp_path).close()
+    folders = set(tmp_path.iterdir())
+    with pytest.raises(ValueError, match=f"was created with brokers={created}: pass that"):
+        pabal.Cluster(opened, data_dir=tmp_path)
+    assert set(tmp_path.iterdir()) == folders
+    pabal.Cluster(created, data_dir=tmp_path).close()
+
+
 @ISOLATIONS
 @pytest.mark.parametrize("acks", ["1", "all"])
 def test_acknowledged_records_survive_a_kill(isolation: str, acks: str) -> None:
