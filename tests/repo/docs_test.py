@@ -102,7 +102,7 @@ def test_inline_snippets_run(snippet: str) -> None:
         topic = cluster.create_topic("events")
         topic.write(["tea"])
         names = {"cluster": cluster, "pabal_cluster": cluster, "pabal_topic": topic}
-        exec(next(each for each in EXAMPLES if "explore" in each), names)
+        exec(next(each for each in EXAMPLES if "explore.advise" in each), names)
         # The cluster that a snippet starts ends with the test, even within a chain of calls.
         snippet = snippet.replace("kafka:9092", cluster.bootstrap_servers)
         snippet = re.sub(r"pabal\.Cluster[.\w]*\(.*?\)", r"enter(\g<0>)", snippet)
