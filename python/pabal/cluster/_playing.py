@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Self
 from pabal._base.arguments import flag
 from pabal._client.producing.producer import Producer
 from pabal._host import ending
+from pabal._protocol.positions import OTHER_UNITS
 from pabal.cluster._backend import Backend
 from pabal.tables._options import FileOptions
 from pabal.tables._playing.outlets import Outlet, PabalOutlet, outlet_of
@@ -62,12 +63,15 @@ def play(
             "play() needs a pace: pass rate= with the records per second, or time= with the field "
             "that has the rows' times"
         )
+    if recipe.timestamp is not None and first.time is not None:
+        _check_unit(int(first.time))
 
     def stop() -> None:
         player.stop(ending.BRIEF)
 
     def forget() -> None:
-        site.mark(f"playing {recipe.topic} ends")
+        failures = f", {outlet.failed:,} failed" if outlet.failed else ""
+        site.mark(f"playing {recipe.topic} ends{failures}")
         with suppress(ValueError):
             site.services.remove(stop)
 
@@ -84,6 +88,16 @@ def play(
     )
     site.services.append(stop)
     return player
+
+
+def _check_unit(time: int) -> None:
+    """Refuse a time that would make the pace at least a thousand times too fast or too slow."""
+    for unit, span in OTHER_UNITS.items():
+        if time in span:
+            raise ValueError(
+                f"the time {time} looks like {unit} since 1970, but play() takes a number for "
+                "milliseconds; convert the field to milliseconds or datetimes"
+            )
 
 
 def _outlet(site: Backend, topic: str, producer: object, settings: Mapping[str, Any]) -> Outlet:

@@ -372,8 +372,8 @@ class Topic(TopicHandle):
         rate : float, optional
             The records per second.
         time : str, optional
-            Instead of a rate, the field whose times give the pace. Records that you have read
-            from a topic bring their own. A row that is older than the one before follows at once.
+            Instead of a rate, the field whose times give the pace; a number is milliseconds.
+            Records of a topic bring their own. A row older than the one before follows at once.
         speed : float, optional
             How many times as fast as recorded the rows are sent.
         repeat : bool

@@ -5,11 +5,12 @@ import time
 
 import confluent_kafka
 import kafka
+import numpy
 import polars
 import pytest
 
 import pabal
-from pabal.errors import MessageTooLargeError, PolicyViolationError
+from pabal.errors import MessageTooLargeError, PabalError, PolicyViolationError
 from pabal.tables._playing import records
 
 GUESTS = [{"guest": name, "cups": cups} for cups, name in enumerate(["ann", "bob", "cy"])]
@@ -46,6 +47,12 @@ def test_the_recorded_pace_is_kept_in_each_round(pabal_cluster, pabal_topic):
     assert all(sent >= at / 50 for sent, at in zip(times, (0, 1, 4, 6, 7, 10), strict=False))
 
 
+@pytest.mark.parametrize("rate", [numpy.int64(1000), numpy.float32(1000)])
+def test_a_rate_may_be_a_number_of_numpy(pabal_topic, rate):
+    pabal_topic.play(GUESTS, rate=rate, repeat=False).wait()
+    assert len(pabal_topic) == 3
+
+
 def test_a_rate_of_zero_pauses(pabal_topic):
     with pabal_topic.play(["tea"], rate=0, repeat=False) as player:
         with pytest.raises(TimeoutError, match="0 sent"):
@@ -77,9 +84,21 @@ def test_the_users_producer_sends_and_counts_its_failures(pabal_cluster, pabal_t
     assert pabal_topic.read().keys == ["ann", "bob", "cy"]
     with pabal_cluster.fail("Produce", error=MessageTooLargeError, client_id="own", times=None):
         player = pabal_topic.play(GUESTS[:1], **options)
-        player.wait()
+        with pytest.raises(PabalError, match="could not deliver 1 record; the first reason"):
+            player.wait()
     assert (player.sent, player.failed) == (1, 1)
     producer.close()
+
+
+def test_the_end_of_a_block_only_reports_failed_records(pabal_cluster, pabal_topic, caplog):
+    with (
+        pabal_cluster.fail("Produce", error=MessageTooLargeError, times=None),
+        pabal_cluster.timeline() as timeline,
+        pabal_topic.play(GUESTS[:1], rate=1000, repeat=False) as player,
+    ):
+        pabal_cluster.wait_until(lambda: player.sent == 1)
+    assert "could not deliver 1 record" in caplog.text
+    assert timeline.marks[-1].text == f"playing {pabal_topic.name} ends, 1 failed"
 
 
 def test_a_later_bad_row_is_raised_at_the_end(pabal_topic):
@@ -119,6 +138,8 @@ def test_it_ends_with_its_cluster():
         (GUESTS, {"rate": -1}, "not negative"),
         (GUESTS, {"rate": 1, "producer": 7}, "producer must be"),
         (GUESTS, {"rate": 1, "producer": print, "acks": 1}, "acks cannot be given"),
+        ([{"at": 1_700_000_000}], {"time": "at"}, "looks like seconds"),
+        ([{"at": 1_700_000_000 * 10**9}], {"time": "at"}, "looks like nanoseconds"),
         ([], {"rate": 1}, "no rows"),
     ],
 )

@@ -6,6 +6,7 @@ import logging
 import math
 import threading
 from collections.abc import Callable, Iterator
+from numbers import Real
 from types import TracebackType
 from typing import Self
 
@@ -15,6 +16,7 @@ from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal._host import ending
+from pabal.errors import PabalError
 from pabal.tables._playing.outlets import Outlet
 from pabal.tables._playing.records import Outgoing
 
@@ -22,6 +24,9 @@ __all__ = ["Player", "checked_pace"]
 
 _NOTABLY_LATE = 1.0  # Seconds.
 _SHORTEST_WAIT = 0.001  # At a high rate, the records of one millisecond are sent together.
+_DELIVERY_SECONDS = 30.0
+
+_log = logging.getLogger("pabal")
 
 
 @guiding()
@@ -71,7 +76,7 @@ class Player(Connected):
         >>> with cluster.create_topic("orders").play(["tea"], rate=10) as player:
         ...     player.rate *= 2
         >>> player.rate
-        20
+        20.0
         """
         return self._rate
 
@@ -90,10 +95,12 @@ class Player(Connected):
         return self._outlet.failed
 
     def wait(self, timeout: Duration | None = None) -> None:
-        """Wait until all rows are sent, and then `stop`.
+        """Wait until all rows are delivered, and then `stop`.
 
         Raises
         ------
+        pabal.errors.PabalError
+            If the producer has given up on a record.
         TimeoutError
             If that takes longer than ``timeout``. The player goes on.
 
@@ -110,29 +117,22 @@ class Player(Connected):
         self._thread.join(limit)
         if self._thread.is_alive():
             raise TimeoutError(f"the player still has rows after {limit:g} s: {self!r}")
-        self.stop()
+        self._end(_DELIVERY_SECONDS)
+        if self.failed:
+            raise PabalError(self._failures())
 
     def stop(self, timeout: Duration = 30.0) -> None:
         """Send no more rows, and wait for the deliveries. Those that take longer count as `failed`.
+
+        Failed records are a result of an experiment with faults, so they are only logged.
 
         Raises
         ------
         Exception
             The error that has ended the player early, such as that of a row without the key.
         """
-        limit = seconds(timeout, "timeout")
-        with self._stopping:
-            with self._changed:
-                was_stopped, self._is_stopped = self._is_stopped, True
-                self._changed.notify()
-            if was_stopped:
-                return
-            self._thread.join(min(limit, ending.LONGEST))  # An iterator of rows may block.
-            self._outlet.finish(limit)
-            self._on_stop()
-        if self._error is not None:
-            raise self._error
-        self._log_shortfalls()
+        if self._end(seconds(timeout, "timeout")) and self.failed:
+            _log.warning("%s", self._failures())
 
     def __enter__(self) -> Self:
         return self
@@ -153,6 +153,27 @@ class Player(Connected):
         state = "playing" if self._thread.is_alive() and not self._is_stopped else "ended"
         return f"<pabal.tables.Player {state}: {self.sent:,} sent, {self.failed:,} failed>"
 
+    def _end(self, limit: float) -> bool:
+        """Return False if the player was stopped before."""
+        with self._stopping:
+            with self._changed:
+                was_stopped, self._is_stopped = self._is_stopped, True
+                self._changed.notify()
+            if was_stopped:
+                return False
+            self._thread.join(min(limit, ending.LONGEST))  # An iterator of rows may block.
+            self._outlet.finish(limit)
+            self._on_stop()
+        if self._error is not None:
+            raise self._error
+        if self._late > _NOTABLY_LATE:
+            _log.warning(
+                "the player was %.1f s behind its pace at the end, so the load was lower than "
+                "you asked for",
+                self._late,
+            )
+        return True
+
     def _run(self) -> None:
         try:
             for record in self._as_recorded() if self._rate is None else self._at_rate():
@@ -162,7 +183,7 @@ class Player(Connected):
             if not self._is_stopped:
                 self._error = error
                 self._on_change("player failed")
-                logging.getLogger("pabal").error("the player has stopped: %s", error)
+                _log.error("the player has stopped: %s", error)
 
     def _at_rate(self) -> Iterator[Outgoing]:
         # The times are planned ahead, so that a slow send does not lower the rate.
@@ -193,24 +214,15 @@ class Player(Connected):
                 self._changed.wait(None if self._rate == 0 else max(early, _SHORTEST_WAIT))
         return False
 
-    def _log_shortfalls(self) -> None:
-        log = logging.getLogger("pabal")
-        if self.failed:
-            failed = counted(self.failed, "record", commas=True)
-            reason = self._outlet.first_failure
-            log.warning("the player could not deliver %s; the first reason: %s", failed, reason)
-        if self._late > _NOTABLY_LATE:
-            log.warning(
-                "the player was %.1f s behind its pace at the end, so the load was lower than "
-                "you asked for",
-                self._late,
-            )
+    def _failures(self) -> str:
+        failed, reason = counted(self.failed, "record", commas=True), self._outlet.first_failure
+        return f"the player could not deliver {failed}; the first reason: {reason}"
 
 
-def checked_pace(value: float, name: str) -> float:
+def checked_pace(value: object, name: str) -> float:
     """Return a rate or a speed."""
-    if isinstance(value, bool) or not isinstance(value, int | float):
+    if isinstance(value, bool) or not isinstance(value, Real):
         raise TypeError(f"{name} must be a number, not {value!r}")
-    if not 0 <= value < math.inf:
-        raise ValueError(f"{name} must be a finite number that is not negative, not {value:g}")
-    return value
+    if not 0 <= (pace := float(value)) < math.inf:
+        raise ValueError(f"{name} must be a finite number that is not negative, not {pace:g}")
+    return pace
