@@ -16,6 +16,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.real_time import backoff, since_1970
+from pabal._protocol.positions import OTHER_UNITS
 
 __all__ = ["TokenRefresh", "token_of_provider"]
 
@@ -27,8 +28,6 @@ _LONGEST_PAUSE = 86_400.0
 _PAUSE_WITHOUT_EXPIRY = 60.0
 _PAUSE_AFTER_FAILURE = 1.0
 _LONGEST_PAUSE_AFTER_FAILURES = 10.0
-# The year 5138 in seconds, and 1973 in milliseconds, which Amazon's signer for MSK returns.
-_LATEST_IN_SECONDS = 1e11
 
 _log = logging.getLogger("pabal")
 
@@ -119,7 +118,7 @@ def _parts(returned: object) -> tuple[str, float | None, dict[str, str]]:
         expires = _expiry_of(token)
     elif not isinstance(expires, int | float) or math.isnan(expires):
         raise TypeError("the expiry of a token must be a datetime or seconds since 1970")
-    elif expires > _LATEST_IN_SECONDS:
+    elif expires >= OTHER_UNITS["seconds"].stop:  # Amazon's signer for MSK returns milliseconds.
         expires /= 1000
     extensions = extensions or {}
     if not isinstance(extensions, Mapping) or not all(

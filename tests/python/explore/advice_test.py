@@ -151,6 +151,7 @@ def test_weak_data_gets_no_answer(data: object, options: Any, reason: str) -> No
         (ORDERS, {"key": "guest", "keys": ["shop"]}, "either key, or keys"),
         (ORDERS, {"time": "shop"}, "cannot read column 'shop' as times: invalid time 's0'"),
         (ORDERS, {"time": "id"}, "no times since 1970"),
+        (ORDERS.with_columns(at=ID + 900_000_000), {"time": "at"}, "of this century"),
         (ORDERS, {"time": "at", "rate": 1}, "either time or rate"),
         (ORDERS, {"work": 0}, "work, in seconds, must be between"),
         (ORDERS, {"growth": 0.2}, "factor of 1 or more"),

@@ -10,13 +10,12 @@ from typing import Any
 
 from pabal._base.plurals import counted
 from pabal._partitioning.dataset import Dataset, decoded, is_text
-from pabal._protocol.positions import parse_time
+from pabal._protocol.positions import OTHER_UNITS, parse_time
 from pabal._rows.arrow_types import pa, pc
 from pabal.explore._advising.model import SECOND, np
 from pabal.explore._advising.results import Columns, key_name, wait_text
 
 _MISSING = 2**63 - 1  # Sorts last.
-_EPOCH_SECONDS = (3e8, 5e9)  # From 1979 to 2128. Other numbers are hardly times.
 _UNITS = {"seconds": 1, "milliseconds": 10**3, "microseconds": 10**6, "nanoseconds": 10**9}
 _MOST_YEARS = 200  # The model is exact for 285.
 _LIKE_A_TIME = re.compile(r"(?i)time|date|epoch|(^|_)(ts|at)$")
@@ -138,12 +137,13 @@ def _unit(sample: Any) -> str | None:
     if not any(test(sample.type) for test in is_number):
         return None
     usual = pc.approximate_median(sample.cast(pa.float64(), safe=False)).as_py()
+    dates = OTHER_UNITS["seconds"]
     for unit, per_second in _UNITS.items():
-        if usual is None or _EPOCH_SECONDS[0] < usual / per_second < _EPOCH_SECONDS[1]:
+        if usual is None or dates.start <= usual / per_second < dates.stop:
             return unit
     raise ValueError(
-        f"numbers around {usual:.0f} are no times since 1970; convert them to datetimes or "
-        "durations"
+        f"numbers around {usual:.0f} are no times since 1970 of this century; convert them to "
+        "datetimes or durations"
     )
 
 
