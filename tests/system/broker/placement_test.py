@@ -41,6 +41,20 @@ def test_random_plans_are_even():
             assert max(leaders.values()) == math.ceil(count / (len(racks) - 1))
 
 
+@pytest.mark.parametrize("racks", [None, ["a", "b", "c"]])
+def test_a_new_topic_has_the_planned_replicas_under_other_ids(racks):
+    def renamed(placed):
+        ids = {}
+        return [[ids.setdefault(one, len(ids)) for one in replicas] for replicas in placed]
+
+    with pabal.Cluster(6, racks=racks) as cluster, cluster.admin() as admin:
+        for count, factor in [(4, 3), (12, 3), (17, 2), (40, 4)]:
+            topic = cluster.create_topic(f"of-{count}", count, replication_factor=factor)
+            real = [one.replicas for one in admin.describe_topic(topic.name).partitions]
+            planned = _core.plan_replicas(racks * 2 if racks else [""] * 6, count, factor, SEED)
+            assert renamed(real) == renamed(planned)
+
+
 def test_small_topics_have_different_heirs():
     placed = (_core.plan_replicas(["a", "b", "c"], 1, 3, seed)[0] for seed in range(100))
     assert len({tuple(replicas[:2]) for replicas in placed}) == 6
