@@ -1,9 +1,12 @@
 """Five experiments, measured by instrumented clients of confluent-kafka."""
 
 import json
-import random
+import statistics
+import sys
 import time
-from collections.abc import Callable, Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path
@@ -16,25 +19,35 @@ from benchmarks.clusters import BROKERS, PATIENCE, Cluster, Kafka, Pabal
 from benchmarks.experiments.journals import Copy, Journals
 from benchmarks.experiments.service import PROTOCOLS, SETTINGS
 from benchmarks.options import Options
-from benchmarks.report import Report, progress
+from benchmarks.report import progress, ratio, spread, table
 from support.kafka import QUICK_START
 
-PARTITIONS, COPIES, RATE = 12, 3, 50
+# Each record becomes a request, and a small machine must have time for three JVMs to answer it.
+PARTITIONS, COPIES, RATE = 12, 3, 15
 # Kafka's default of 50 would triple the time that its brokers need to start.
 CONFIG = {"offsets.topic.num.partitions": "5", "min.insync.replicas": "2"}
+# The figures depend on where a fault falls between two commits and between two heartbeats. These
+# come every five and every three seconds, so their pattern repeats after a cycle.
+COMMIT_SECONDS, CYCLE_SECONDS = 5, 15
+AGREEING_FACTOR = 1.5
+# Shows how much of each delay the machine causes without any fault.
+CONTROL = "before the faults, longest delay, s"
 
 Figures = Iterator[tuple[str, float]]
+_numbers = count()
 
 
 class Trial:
-    """A new topic with a steady load, and three copies of the service that have settled."""
+    """A new topic with a steady load, and three copies of the service that have settled.
 
-    def __init__(self, cluster: Cluster, name: str, seed: int, stack: ExitStack) -> None:
+    Faults come ``phase`` seconds into a cycle, which counts from the start of the copies.
+    """
+
+    def __init__(self, cluster: Cluster, phase: float, stack: ExitStack) -> None:
         self.cluster, self._stack = cluster, stack
-        self._random = random.Random(seed)
         self.connection = stack.enter_context(pabal.Cluster.connect(cluster.bootstrap_servers))
         self.topic = self.connection.create_topic(
-            f"{name.replace(' ', '-').replace("'", '')}-{seed}",
+            f"trial-{next(_numbers)}",
             partitions=PARTITIONS,
             replication_factor=BROKERS,
             timeout=PATIENCE,
@@ -42,26 +55,22 @@ class Trial:
         stack.callback(self.topic.delete, timeout=PATIENCE)
         self._folder = Path(stack.enter_context(TemporaryDirectory()))
         self._copies: list[Copy] = []
-        self.running = [self.new_copy() for _ in range(COPIES)]
+        self.running = [self._new_copy() for _ in range(COPIES)]
+        self.spares = [self._new_copy() for _ in range(COPIES)]
         for copy in self.running:
             copy.start()
+        self._origin = time.monotonic() + phase
         self.settle(PARTITIONS)
         self._producer = Producer({"bootstrap.servers": cluster.bootstrap_servers, **SETTINGS})
         self._producer.list_topics(self.topic.name, PATIENCE)
         self._player = stack.enter_context(self.topic.play(count(), rate=RATE, producer=self._send))
-        self.pause(5)
+        time.sleep(COMMIT_SECONDS)
+        self.wait_for_phase()
         self.begin, self._first = time.monotonic(), self._player.sent
 
-    def new_copy(self) -> Copy:
-        """Returns a copy that is ready to start."""
-        journal = self._folder / str(len(self._copies))
-        self._copies.append(copy := Copy(self.cluster.bootstrap_servers, self.topic.name, journal))
-        self._stack.callback(copy.kill)
-        return copy
-
-    def pause(self, least: float) -> None:
-        """Waits up to five seconds longer, so that runs meet the heartbeats in different phases."""
-        time.sleep(least + self._random.uniform(0, 5))
+    def wait_for_phase(self) -> None:
+        """Waits until the next moment for a fault."""
+        time.sleep((self._origin - time.monotonic()) % CYCLE_SECONDS)
 
     def settle(self, partitions: int) -> None:
         """Waits until the running copies share all partitions evenly, in each group."""
@@ -88,6 +97,18 @@ class Trial:
     def longest_delay(self, journals: Journals) -> float:
         """Returns the longest time from the sending of a record until it was first processed."""
         return max(min(own) for number, own in journals.delays.items() if number >= self._first)
+
+    def calm_delay(self) -> float:
+        """Returns the longest delay of the records from three to one second before the fault."""
+        numbers = range(self._first - 3 * RATE, self._first - RATE)
+        groups = (Journals(self._copies, protocol) for protocol in PROTOCOLS)
+        return max(min(group.delays[number]) for group in groups for number in numbers)
+
+    def _new_copy(self) -> Copy:
+        journal = self._folder / str(len(self._copies))
+        self._copies.append(copy := Copy(self.cluster.bootstrap_servers, self.topic.name, journal))
+        self._stack.callback(copy.kill)
+        return copy
 
     def _send(self, _key: object, number: bytes) -> None:
         self._producer.produce(self.topic.name, json.dumps([int(number), time.monotonic()]), number)
@@ -122,13 +143,14 @@ def rolling_restart(trial: Trial) -> Figures:
 
 def deployment(trial: Trial) -> Figures:
     """Stops each copy, starts its successor a second later, and waits until the groups settle."""
-    for index, successor in enumerate([trial.new_copy() for _ in range(COPIES)]):
+    for index, successor in enumerate(trial.spares):
+        if index > 0:
+            trial.wait_for_phase()
         trial.running[index].stop()
         time.sleep(1)
         trial.running[index] = successor
         successor.start()
         trial.settle(PARTITIONS)
-        trial.pause(0)
     for protocol, journals in trial.finish().items():
         gaps = journals.gaps(range(PARTITIONS), trial.begin, trial.end)
         yield f"{protocol}: no reader, sum of s", sum(gaps)
@@ -169,19 +191,44 @@ EXPERIMENTS: dict[str, Callable[[Trial], Figures]] = {
 }
 
 
-def measure(cluster: Cluster, name: str, seed: int) -> dict[str, float]:
+def measure(cluster: Cluster, name: str, phase: float) -> dict[str, float]:
     """Returns the figures of one run. It fails if a group misses a record."""
     with ExitStack() as stack:
-        return dict(EXPERIMENTS[name](Trial(cluster, name, seed, stack)))
+        trial = Trial(cluster, phase, stack)
+        figures = {f"{name}, {what}": value for what, value in EXPERIMENTS[name](trial)}
+        figures[CONTROL] = trial.calm_delay()
+    print(f"  {cluster.name}:", *(f"{one:.3g}" for one in figures.values()), file=sys.stderr)
+    return figures
+
+
+def verdict(kafka: Sequence[float], own: Sequence[float]) -> list[str]:
+    """Returns the ratio of the medians, and whether the figure agrees."""
+    if not kafka:
+        return ["-", "-"]
+    theirs, ours = statistics.median(kafka), statistics.median(own)
+    least, most = min(*kafka, theirs / AGREEING_FACTOR), max(*kafka, theirs * AGREEING_FACTOR)
+    return [ratio(ours, theirs), "yes" if least <= ours <= most else "no"]
 
 
 def run(options: Options) -> None:
-    """Prints the figures of both clusters."""
-    report = Report("Experiments")
-    for make in (lambda: Kafka(CONFIG, QUICK_START), lambda: Pabal(CONFIG, like_kafka=True)):
-        with closing(make()) as cluster:
-            for name in progress(cluster.name, options.select(EXPERIMENTS)):
-                for seed in range(options.runs):
-                    for figure, value in measure(cluster, name, seed).items():
-                        report.add(f"{name}, {figure}", cluster.name, value)
-    report.print()
+    """Prints the figures. Both clusters run at the same time, so other work disturbs both."""
+    names = options.select(EXPERIMENTS)
+    phases = [COMMIT_SECONDS * (index + 0.5) / options.runs for index in range(options.runs)]
+    results: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
+    with ExitStack() as stack:
+        clusters: list[Cluster] = [stack.enter_context(closing(Pabal(CONFIG, like_kafka=True)))]
+        if options.kafka:
+            clusters.append(stack.enter_context(closing(Kafka(CONFIG, QUICK_START))))
+        threads = stack.enter_context(ThreadPoolExecutor())
+        for name in progress("experiment", names):
+            for phase in phases:
+                runs = {one.name: threads.submit(measure, one, name, phase) for one in clusters}
+                for cluster, figures in runs.items():
+                    for figure, value in figures.result().items():
+                        results[figure][cluster].append(value)
+    control, rows = results.pop(CONTROL), []
+    for figure, values in results.items():
+        kafka, own = values[Kafka.name], values[Pabal.name]
+        rows.append([figure, spread(kafka), spread(own), *verdict(kafka, own)])
+    rows.append([CONTROL, spread(control[Kafka.name]), spread(control[Pabal.name]), "-", "-"])
+    print(table(["experiment and figure", "Kafka", "`like_kafka`", "ratio", "agrees"], rows))
