@@ -105,12 +105,14 @@ def stored(address: str) -> Iterator[tuple[int, int, str]]:
                 yield message.partition(), message.offset(), message.key().decode()
 
 
-def have_journals_wrapped(disk: Path) -> bool:
+def has_a_journal_wrapped(disk: Path) -> bool:
+    """Not all need to: the partitions may gather on one shard, and leave the others idle."""
+
     def first_sequence(journal: Path) -> int:
         with journal.open("rb") as file:
             return int.from_bytes(os.pread(file.fileno(), 8, SEQUENCE_POSITION))
 
-    return min(map(first_sequence, disk.glob("data/pabal-journal*")), default=0) > 1
+    return any(first_sequence(journal) > 1 for journal in disk.glob("data/pabal-journal*"))
 
 
 def lose_power(
@@ -124,7 +126,7 @@ def lose_power(
             serving(disk.folder, settings) as address,
             under_load(address) as history,
         ):
-            eventually(lambda: is_ready(disk.folder), "the journals did not wrap", 120)
+            eventually(lambda: is_ready(disk.folder), "no journal has wrapped", 120)
             wanted = len(history.acknowledged) + more_count
             eventually(lambda: len(history.acknowledged) >= wanted, "the load has stopped", 120)
             with disk.cut_off(copy):
@@ -140,7 +142,7 @@ def lose_power(
 @pytest.mark.parametrize("seed", range(SEED, SEED + CUTS))
 def test_each_acknowledged_record_survives_once_and_in_order(tmp_path: Path, seed: int) -> None:
     more_count = random.Random(seed).randrange(1, 20_000)
-    history = lose_power(tmp_path, {}, have_journals_wrapped, more_count)
+    history = lose_power(tmp_path, {}, has_a_journal_wrapped, more_count)
     print(f"{len(history.acknowledged):,} records acknowledged, {len(history.final):,} found")
     assert history.complaints()[:10] == []
 
