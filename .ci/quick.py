@@ -122,7 +122,7 @@ def select(root: Path, changed: list[str]) -> Selection:
             case ("notebooks", *_):
                 add("repo/notebooks_test.py", "repo/changed_cells_test.py")
             case ("benchmarks", *_):
-                add("repo/benchmarks_test.py")
+                add("repo/benchmarks_test.py", "repo/summary_test.py")
             case (".ci" | ".clang-tidy", *_):
                 add("repo/lint_test.py", "repo/quick_test.py")
             case _:

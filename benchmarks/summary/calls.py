@@ -220,7 +220,7 @@ def _connect_source(given: Given) -> None:
 
 
 def _connect_sink(given: Given) -> None:
-    _connect(given, CsvSink(given.output, batch_seconds=0), topics=[given.topic.name])
+    _connect(given, CsvSink(given.output), topics=[given.topic.name])
 
 
 def _lag(given: Given) -> int:
