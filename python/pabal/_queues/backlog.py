@@ -29,6 +29,7 @@ class Backlog:
         self._clients: Clients | None = None
         self._checks = 0
         self._has_polled = False
+        self._unfinished_count = 0  # At the last check, less the jobs that were taken since.
         self.may_be_empty = False  # Whether the last poll makes a check worth its requests.
         self._assigned_at: dict[tuple[str, int], float] = {}
 
@@ -38,9 +39,14 @@ class Backlog:
         return backoff(self._checks + 1, first, _LONGEST_WAIT)
 
     def note_poll(self, count: int, wanted_count: int) -> None:
-        """Note how many jobs a poll has brought. The first short one is often the last."""
+        """Note how many jobs a poll has brought.
+
+        The first short one is often the last, and so is one that brings all that a check has found.
+        """
         self._has_polled = True
-        self.may_be_empty = count < (1 if self._checks else wanted_count)
+        has_brought_all = 0 < self._unfinished_count <= count
+        self._unfinished_count -= count
+        self.may_be_empty = has_brought_all or count < (1 if self._checks else wanted_count)
 
     def is_empty(self) -> bool:
         """Return whether every job in the queue's topics is known to be finished."""
@@ -63,7 +69,8 @@ class Backlog:
             offsets = {}
         partitions = [one for topic in self._queue.topics for one in _partitions(clients, topic)]
         lags = {(topic, index): one.unfinished for (topic, index), one in offsets.items()}
-        if any(lags.get(partition, -1) > 0 for partition in partitions):
+        self._unfinished_count = sum(max(lags.get(partition, 0), 0) for partition in partitions)
+        if self._unfinished_count:
             return False
         # The lag is unknown (-1) until the group has fetched from a partition, and on Apache Kafka
         # until it has decided on a job there.

@@ -2,10 +2,12 @@
 
 import random
 import time
+from contextlib import closing
 
 import pytest
 
 import pabal
+from pabal._queues.backlog import Backlog
 from python.queues.queue_setup import Office, drain, take, tried
 
 
@@ -47,6 +49,30 @@ def test_a_worker_is_sent_only_its_own_records_of_a_batch(cluster, own_office, c
     assert [(job.offset, job.key, job.value, job.timestamp) for job in jobs] == [
         (number, b"%d" % number, value, now - number) for number, value in enumerate(values)
     ]
+
+
+def test_each_job_of_a_fetch_has_headers_of_its_own(own_office):
+    sent = [[], [("a", b"1")], [("a", b"1")], [("a", None)], [], [("a", b"1"), ("b", b"")]]
+    for headers in sent:
+        own_office.producer.send(own_office.topic, b"tea", headers=headers)
+    own_office.producer.flush()
+    jobs = take(own_office.queue(), len(sent))
+    assert [job.headers for job in jobs] == sent
+    assert jobs[1].headers is not jobs[2].headers
+
+
+def test_a_run_checks_for_its_end_once_it_has_taken_all_unfinished_jobs(own_office):
+    own_office.send("tea", "milk", "honey")
+    queue = own_office.queue()
+    take(queue)[0].accept()
+    with closing(Backlog(queue._client)) as backlog:
+        assert not backlog.is_empty()
+        for is_last in (False, True):
+            take(queue)[0].accept()
+            backlog.note_poll(1, wanted_count=1)
+            assert backlog.may_be_empty == is_last
+        assert queue.flush()
+        assert backlog.is_empty()
 
 
 def test_a_restart_keeps_a_delay_and_costs_no_try():
