@@ -38,6 +38,7 @@ __all__ = [
     "has_returned",
     "interrupted_by_sigterm",
     "is_ctrl_c",
+    "is_in_exit_handler",
     "limit_after",
     "note",
     "noted_in",
@@ -177,6 +178,18 @@ def has_returned() -> bool:
     if (frame := _exit.main_frame) is None or hasattr(sys, "ps1"):
         return False
     return dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN")
+
+
+def is_in_exit_handler() -> bool:
+    """Whether `atexit` runs the caller. Python marks the main thread as ended before that.
+
+    Examples
+    --------
+    >>> is_in_exit_handler()
+    False
+    """
+    main = threading.main_thread()
+    return threading.current_thread() is main and not main.is_alive()
 
 
 def interrupted_by_sigterm() -> AbstractContextManager[None]:

@@ -291,8 +291,39 @@ def test_failed_records_can_be_given_up(cluster, topic, source, form, caplog):
         with suppress(WorkError):
             FAILURES[form](lambda: SOURCES[source](consumer))
         consumer.skip_failed()
-    assert committed(cluster, topic) == (COUNT if source == "poll" else FAILING + 1)
+    assert committed(cluster, topic) == FAILING + 1
+    assert "skip_failed" not in caplog.text
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_the_records_behind_skipped_ones_come_next(cluster, topic, source, caplog):
+    with cluster.consumer(topic, group=topic) as consumer:
+        caught_with_a_break(lambda: SOURCES[source](consumer))
+        consumer.skip_failed()
+        consumer.commit()
+        assert committed(cluster, topic) == FAILING + 1
+        assert [record.offset for record in consumer.poll(PATIENCE)] == [3, 4]
     assert not caplog.messages
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_a_loop_that_skips_and_goes_on_repeats_nothing(cluster, topic, source):
+    with cluster.consumer(topic, group=topic) as consumer:
+        for record in islice(SOURCES[source](consumer), COUNT):
+            try:
+                work(record)
+            except WorkError:
+                consumer.skip_failed()
+        assert not list(consumer.read())
+
+
+def test_a_batch_that_was_set_aside_is_skipped_whole(cluster, topic):
+    with cluster.consumer(topic, group=topic) as consumer:
+        batch = consumer.poll(PATIENCE)
+        caught_with_a_break(lambda: batch)
+        assert len(list(batch)) == COUNT
+        consumer.skip_failed()
+    assert committed(cluster, topic) == COUNT
 
 
 def test_each_repeat_names_the_ways_out(cluster, topic, caplog):

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 import pytest
 
+import pabal
 from support.clients_world import eventually, fresh
 
 
@@ -77,10 +78,57 @@ def test_a_commit_within_a_read_stays(cluster, topic):
     assert committed(cluster, topic) == 4
 
 
-def test_a_clean_end_commits_the_read_of_another_thread(cluster, topic):
+def collect_and_fail(consumer):
+    raise WorkError(list(consumer.read()))
+
+
+def test_a_close_leaves_the_read_of_another_thread_unfinished(cluster, topic, caplog):
+    with cluster.consumer(topic, group=topic.name) as consumer, ThreadPoolExecutor() as pool:
+        assert isinstance(pool.submit(collect_and_fail, consumer).exception(), WorkError)
+    assert committed(cluster, topic) == 0
+    assert "call commit() before the end" in caplog.text
+
+
+def test_a_commit_finishes_the_read_of_another_thread(cluster, topic):
     with cluster.consumer(topic, group=topic.name) as consumer, ThreadPoolExecutor() as pool:
         assert len(pool.submit(lambda: list(consumer.read())).result()) == 6
+        consumer.commit()
     assert committed(cluster, topic) == 6
+
+
+@pytest.mark.parametrize("is_done", [False, True])
+async def test_a_close_commits_the_read_of_a_task_that_has_returned(cluster, topic, is_done):
+    async def work():
+        collected.set_result([record async for record in consumer.read()])
+        if not is_done:
+            await asyncio.Event().wait()
+
+    collected = asyncio.Future()
+    async with cluster.aio.consumer(topic, group=topic.name) as consumer:
+        task = asyncio.create_task(work())
+        await collected
+    task.cancel()
+    assert committed(cluster, topic) == (6 if is_done else 0)
+
+
+CLOSED_AT_EXIT = """
+import atexit, sys, pabal
+cluster = pabal.Cluster(data_dir=sys.argv[1])
+cluster.create_topic("orders").write(["tea", "coffee"])
+consumer = cluster.consumer("orders", group="tills")
+atexit.register({owner}.close)
+orders = list(consumer.read())
+{ending}
+"""
+
+
+@pytest.mark.parametrize("owner", ["cluster", "consumer"])
+@pytest.mark.parametrize(("ending", "left"), [("1 / 0", 2), ("sys.exit(1)", 2), ("pass", 0)])
+def test_an_exit_handler_commits_only_if_the_script_has_returned(tmp_path, owner, ending, left):
+    script = CLOSED_AT_EXIT.format(owner=owner, ending=ending)
+    subprocess.run([sys.executable, "-c", script, tmp_path], capture_output=True, check=False)
+    with pabal.Cluster(data_dir=tmp_path) as reopened:
+        assert len(list(reopened.consumer("orders", group="tills").read())) == left
 
 
 @pytest.fixture

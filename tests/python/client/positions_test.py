@@ -146,10 +146,12 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
         """The work on the last of some records fails, in any shape of loop."""
         source = shapes.choice(["loop", "read", "poll"])
         if source == "poll":
-            take(records := consumer.poll(20, max_records=count))
+            records = consumer.poll(20, max_records=count)
+            take(polled := list.copy(records))  # The consumer does not notice this copy.
             count = shapes.randint(1, len(records))
+            unseen = polled[count:]
         else:
-            records = consumer if source == "loop" else consumer.read()
+            records, unseen = consumer if source == "loop" else consumer.read(), []
 
         def work(record: pabal.Record) -> None:
             nonlocal count
@@ -167,6 +169,8 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
         if shapes.random() < 0.3:
             consumer.skip_failed()
             finished[:] = handed
+            for record in unseen:
+                finished[record.partition] -= 1
         if shapes.random() < 0.5:
             consumer.commit()
             assert stored() == finished

@@ -617,8 +617,8 @@ class Consumer(Connected):
     def skip_failed(self) -> None:
         """Count the records of a failed loop as finished, so that they are not read again.
 
-        Call it once you have set them aside. After a loop over the list of a `poll`, it skips that
-        whole list. The next commit stores the result.
+        Call it once you have set them aside. Of the list of a `poll`, it skips the records that a
+        loop has reached, and the others come again. The next commit stores the result.
 
         Examples
         --------
@@ -905,6 +905,8 @@ def closing_steps(
     limit, poller = seconds(timeout, "timeout"), consumer._poller
     if error is not consumer._earlier_error:
         poller.holders.note_exit(error)
+    if ending.is_in_exit_handler() and not ending.has_returned():
+        caller = None  # The program has crashed, or called sys.exit().
     interrupts = is_in_handler(poller.holders.signals)
     yield from consumer._runs.end(limit)
     followers.pop(poller.follower, None)

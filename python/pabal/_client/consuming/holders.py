@@ -99,7 +99,6 @@ class _Work(NamedTuple):
     worker: Worker
     watch: LoopWatch
     polled: PolledRecords | None = None  # That of `POLLS` is `Holders.polled`, which the core sets.
-    is_ended_read: bool = False  # Its records belong to no worker in particular.
 
 
 class Holders:
@@ -160,9 +159,7 @@ class Holders:
 
     def note_ended_read(self, holder: Holder, worker: Worker, starts: dict[Partition, int]) -> None:
         """Count all records of a read as unfinished: the program may have only collected them."""
-        self._working[holder.number] = _Work(
-            weakref.ref(POLLS), worker, LoopWatch(), is_ended_read=True
-        )
+        self._working[holder.number] = _Work(weakref.ref(POLLS), worker, LoopWatch())
         self._core.finish(holder.number, starts)
 
     def mark_signals(self) -> None:
@@ -212,7 +209,7 @@ class Holders:
         offsets = self._core.unfinished(number)
         self._core.take_back(number)
         self._watch_of(number).clear_failures()
-        if offsets:
+        if offsets and not self._was_skipped(number):
             _log.warning(_FAILED, "the consumer reads", _names(offsets))
 
     def failed_offsets(self) -> dict[Partition, int]:
@@ -225,11 +222,20 @@ class Holders:
         return offsets
 
     def skip_failed(self) -> None:
-        """Finish the records of failed work."""
+        """Finish the records of failed work, except those of a poll that were never seen."""
         for number in tuple(self._working):
-            if (watch := self._watch_of(number)).has_failed:
-                self._core.finish(number, {})
+            if not (watch := self._watch_of(number)).has_failed:
+                continue
+            unseen = self._unseen(polled := self._polled_by(number))
+            self._core.finish(number, unseen)
+            if polled and unseen:  # The failure stays, so they come again unless the loop goes on.
+                polled.skipped_count = polled.reached_count
+            else:
                 watch.clear_failures()
+
+    def _was_skipped(self, number: int) -> bool:
+        polled = self._polled_by(number)
+        return polled is not None and polled.skipped_count == polled.reached_count
 
     def note_entry(self) -> None:
         """Note the start of a ``with`` block, which a generator ends for any end of its loop."""
@@ -260,13 +266,12 @@ class Holders:
             caller = None
         failed: dict[Partition, int] = {}
         for number, work in tuple(self._working.items()) if caller else ():
-            if self._watch_of(number).has_failed:
+            if self._watch_of(number).has_failed and not self._was_skipped(number):
                 failed |= self._core.unfinished(number)
                 continue
             worker, is_polled = work.worker, number == POLLS.number
             is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
-            is_done = (is_callers or work.is_ended_read) and not worker.has_failed()
-            if is_done or worker.has_succeeded():
+            if (is_callers and not worker.has_failed()) or worker.has_succeeded():
                 self._core.finish(number, self._unseen(self._polled_by(number)))
         if failed:
             _log.warning(_FAILED, "the group will read", _names(failed))

@@ -18,6 +18,8 @@ __all__ = ["PolledRecords"]
 class PolledRecords(WatchedList):
     """A list of records. Its copies are plain lists."""
 
+    skipped_count: int | None = None  # The `reached_count` at the last `skip_failed`.
+
     @cached_property  # The core makes these lists without calling `__init__`.
     def _picked(self) -> set[int]:
         """The ids of the records that were taken without a loop."""
