@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pabal._rows.avro_reading import Reading
     from pabal.registry._client import RegistryClient
 
-__all__ = ["TopicTypes", "describe", "outer_records"]
+__all__ = ["TopicTypes", "describe", "outer_records", "records_at_ends"]
 
 # How many offsets to look back in a partition, until one has a value. Markers, tombstones and
 # aborted records take offsets too.
@@ -209,6 +209,13 @@ def _newest_records(
                     break
             ends |= {at: offsets.start for at, offsets in ranges.items()}
     return [sorted(log, key=lambda one: one.offset) for log in found.values()], log_ends
+
+
+def records_at_ends(clients: Clients, topic: str, count: int) -> Iterator[Record]:
+    """Yield the records at about ``count`` offsets at each end of a topic, which need not exist."""
+    with contextlib.suppress(errors.UnknownTopicOrPartitionError):
+        partitions = range(len(clients.admin.describe_topic(topic).partitions))
+        yield from outer_records(clients, topic, partitions, count // len(partitions) + 1)
 
 
 def outer_records(

@@ -30,13 +30,14 @@ from pabal.streams._building.stream import Stream
 from pabal.streams._building.table import Table
 from pabal.streams._building.time_checks import require_grace, with_zone_check
 from pabal.streams._building.used_columns import used_columns
+from pabal.streams._building.window_zones import sinks_as_written
 from pabal.streams._failures import FailureHandler, OnError
 from pabal.streams._functions import stateless
 from pabal.streams._functions.calls import Call
 from pabal.streams._functions.worker_guard import refuse_in_worker
 from pabal.streams._live import running
 from pabal.streams._live.clients import Clients
-from pabal.streams._live.earlier_formats import in_format
+from pabal.streams._live.earlier_formats import former_digests, require_arguments
 from pabal.streams._live.edits import Defined, Edit
 from pabal.streams._live.output_keys import OutputKeys
 from pabal.streams._live.program_topic import FORMAT, ProgramTopic
@@ -412,7 +413,6 @@ class Streams:
         catalog: Catalog | None = None,
         dead_letters: str | None = None,
         outputs: OutputKeys | None = None,
-        checks_zones: bool = True,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -424,7 +424,7 @@ class Streams:
             listed = list(map(with_null_ratios, with_joined_keys(steps, catalog.sample)))
             listed = list(map(catalog.guarded, listed, used_columns(steps)))
             listed = with_existing_topics(listed, self.id, catalog.topics)
-            listed = list(map(with_zone_check, listed)) if checks_zones else listed
+            listed = list(map(with_zone_check, listed))
         if outputs is not None:
             listed = list(map(outputs.followed, listed))
         dead_letters = dead_letters or self.dead_letters or ""
@@ -433,17 +433,21 @@ class Streams:
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
         listing = ProgramTopic(clients, self.id, set(clients.admin.list_topics()))
-        steps = with_distinct_names(in_format(self._steps, listing.format, clients), self.id)
+        replaced = None
+        if listing.format < FORMAT:  # Its stored results have `Node.copies`, and their bounds.
+            replaced = sinks_as_written([*self._steps.ordered(replaced={})], clients)
+        steps = with_distinct_names(self._steps.ordered(replaced=replaced), self.id)
+        if listing.is_unchecked:
+            require_arguments(self.id, steps, listing.format, clients)
         failures, catalog = failures or FailureHandler(self), ClusterCatalog(clients, steps)
         outputs = OutputKeys(clients, listing)
-        is_current = listing.format >= FORMAT  # Programs of earlier releases go on as they were.
-        plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs, is_current)
-        require_grace(steps, plan, () if is_current else [store.name for store in listing.stores])
-        if is_current:
-            check_comparisons(steps, clients)
+        plan = self._plan(steps, failures, catalog, self._letters_on_cluster, outputs)
+        require_grace(steps)
+        check_comparisons(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
-        digests = [*steps.values()], digests_of(steps), outlines_of(steps)
+        former = former_digests(steps) if listing.is_unchecked else {}
+        digests = [*steps.values()], digests_of(steps), outlines_of(steps), former
         return Defined(plan, *digests, inferred, outputs.spellings, outputs.partitioners)
 
     def _source(

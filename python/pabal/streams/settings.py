@@ -85,8 +85,8 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     default_api_timeout_ms : 60_000
         The time limit of the start, and of queries.
     collation : "database"
-        A program compares texts by their bytes, so it refuses to compare a column that its database
-        compares by another rule. With ``"binary"``, it compares such columns too.
+        A program compares texts by their bytes and floats with 64 bits, so it refuses a column that
+        its database or frame compares by another rule. With ``"binary"``, it compares these too.
     """
 
     processing_guarantee: Annotated[

@@ -74,7 +74,7 @@ def test_pages_may_end_among_equal_times(polled: Polled, monkeypatch: pytest.Mon
     polled.cursor.execute(f"update {NAME} set at = '2026-01-31 12:00:01' where id = 1")
     assert polled.ids() == [1]
     with pytest.raises(ConfigError, match="offset belongs to another column"):
-        polled.ids(column=None)
+        polled.ids(column="id")
     with pytest.raises(ConfigError, match=r"no column att \(did you mean at"):
         polled.ids(column="att")
 
@@ -151,10 +151,12 @@ def test_a_row_from_the_future_hides_no_later_change(
     assert "problems" not in polled.reader.status
 
 
-def test_only_a_source_that_has_an_offset_goes_on_without_a_column(polled: Polled) -> None:
+def test_a_source_needs_a_column_even_if_it_has_an_offset(polled: Polled) -> None:
     polled.add(1)
     with pytest.raises(ConfigError, match=r"set column .* would miss updates"):
         polled.ids(column=None)
     assert polled.ids(column="id") == [1]
     polled.add(2)
-    assert polled.ids(column=None) == [2]
+    with pytest.raises(ConfigError, match="set column='id'"):
+        polled.ids(column=None)
+    assert polled.ids(column="id") == [2]

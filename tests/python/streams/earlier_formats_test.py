@@ -1,4 +1,4 @@
-"""A program of format 8 keeps its columns and the meaning of its joins."""
+"""A program of format 8 keeps its columns."""
 
 from dataclasses import dataclass
 from uuid import uuid4
@@ -6,6 +6,7 @@ from uuid import uuid4
 import pytest
 
 import pabal
+from pabal.streams import IncompatibleProgramError
 from python.streams.live import BROKERS
 
 
@@ -53,11 +54,11 @@ def test_only_an_earlier_program_writes_the_copy_of_a_compared_column(cluster, i
     assert rows == [{"id_right": 2}]
 
 
-def test_only_an_earlier_program_takes_a_column_for_the_key(cluster):
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_no_program_takes_a_column_for_the_key(cluster, is_earlier):
     def bosses(program):
         staff = program.table("staff", Person, key="id", history=None)
         return staff.to_stream().join(staff, on="boss")
 
-    assert {row["id_right"] for row in rows_of(cluster, bosses, is_earlier=True)} == {1}
-    with pytest.raises(ValueError, match="left_on='boss' alone"):
-        rows_of(cluster, bosses, is_earlier=False)
+    with pytest.raises((ValueError, IncompatibleProgramError), match="left_on='boss'"):
+        rows_of(cluster, bosses, is_earlier=is_earlier)

@@ -158,8 +158,19 @@ def test_a_step_that_needs_the_key_gets_it_and_stops_at_two_nulls():
     test = driven(report, "stream", has_two_nulls=False)
     assert test.table("regions").get("west")["size_right"] == 64
     assert {row["region"] for row in test.read("by_keys") if row} == {"north", "east"}
-    with pytest.raises(RuntimeError, match="call fill_null before group_by"):
+    with pytest.raises(RuntimeError, match="null in its key"):
         driven(report, "stream").finish()
+
+
+def test_nulls_equal_pairs_the_groups_of_nulls():
+    test = driven(lambda *both: sizes(both[0]).join(sizes(both[1]), how="full", nulls_equal=True))
+    assert {"region": None, "size": 10, "size_right": 32} in by_key(test).values()
+
+
+@pytest.mark.parametrize("arguments", [{"how": "left"}, {"how": "full", "on": "region"}])
+def test_nulls_equal_is_only_for_a_full_join_of_keys(arguments):
+    with pytest.raises(ValueError, match=r"nulls_equal=True is for .* fill_null"):
+        driven(lambda buyers, sellers: buyers.join(sellers, nulls_equal=True, **arguments))
 
 
 @pytest.fixture(scope="module")

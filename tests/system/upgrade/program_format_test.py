@@ -5,6 +5,7 @@ from dataclasses import make_dataclass
 import pytest
 
 import pabal
+from pabal._cli.cli import main
 from pabal.explore import partition_for
 from pabal.streams import col
 from pabal.streams._functions.code_digest import code_of
@@ -61,6 +62,19 @@ def test_a_program_goes_on_with_its_stored_outlines_and_partitioner(cluster):
     assert len(placed) == 20
     for record in placed:
         assert record.partition == partition_for(str(record.key), 3, partitioner="librdkafka")
+
+
+def test_a_stored_failure_is_reported_until_the_next_start(cluster, capsys):
+    program = cluster.streams("failed", application_server="off")
+    program.stream("sales").to("failed-copy")
+    program.run(until="end")
+    listing = cluster.topic("failed-program")
+    listing.write([b'{"error": "the disk is full"}'], keys=[b"failure"], partition=0)
+    check = ["cluster", "check", "-b", cluster.bootstrap_servers]
+    assert main(check) == 1
+    assert "Program failed has failed: the disk is full" in capsys.readouterr().out
+    program.run(until="end")
+    assert main(check) == 0
 
 
 def is_large(sale):

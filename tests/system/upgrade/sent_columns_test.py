@@ -25,15 +25,18 @@ update _pabal_offsets set sent_columns = '["id","phone"]';
 """
 
 
-@pytest.mark.parametrize(("script", "phones"), [("", ["555", "556"]), (SENT, [None, None])])
-def test_a_stored_sink_keeps_its_mode(tmp_path, script, phones):
+@pytest.mark.parametrize(
+    ("script", "merges", "phones"), [("", True, ["555", "556"]), (SENT, False, [None, None])]
+)
+def test_a_stored_sink_keeps_its_mode(tmp_path, script, merges, phones):
     with closing(sqlite3.connect(tmp_path / "copy.db")) as database, pabal.Cluster() as cluster:
         database.executescript(TABLES + script)
         rows = [{"id": 2, "phone": "556"}, {"id": 1}, {"id": 2}]
         cluster.create_topic("users", 1).write(rows, keys=[{"id": row["id"]} for row in rows])
         cluster.create_topic("visits", 1, compact=True).write([{"id": 1}] * 2, key="id")
         with cluster.worker() as worker:
-            worker.create("copy", SqliteSink(tmp_path / "copy.db"), topics=["users", "visits"])
+            sink = SqliteSink(tmp_path / "copy.db", partial_updates=merges)
+            worker.create("copy", sink, topics=["users", "visits"])
             worker.wait_until_caught_up()
         assert [one for (one,) in database.execute("select phone from users order by id")] == phones
         assert database.execute("select id from visits").fetchall() == [(1,), (1,)]

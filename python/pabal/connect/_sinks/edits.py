@@ -119,14 +119,15 @@ def _runs_of_one_spelling(edits: Iterable[Edit]) -> Iterator[list[Edit]]:
     spellings: dict[Identity, list[str]] = {}
     for edit in edits:
         texts = [to_text(edit.row[column]) for column in edit.key]
-        if spellings.setdefault(folded := tuple(map(_folded, texts)), texts) != texts:
+        if spellings.setdefault(identity := tuple(map(folded, texts)), texts) != texts:
             yield run
-            run, spellings = [], {folded: texts}
+            run, spellings = [], {identity: texts}
         run.append(edit)
     yield run
 
 
-def _folded(text: str) -> str:
+def folded(text: str) -> str:
+    """Return a text without the differences that a collation may ignore."""
     if not text.isascii():
         letters = unicodedata.normalize("NFKD", text)
         text = "".join(one for one in letters if not unicodedata.combining(one))

@@ -34,7 +34,7 @@ class Stored(NamedTuple):
     key_timestamp: int | None = None
     # 1 if the table is known to have a row, else 0. None before the partition's first row.
     least_rows: int | None = None
-    # A JSON array of the columns that the topic's rows have had. None for a sink that clears none.
+    # A JSON array of the columns that the topic's rows have had. None before format 9.
     sent_columns: str | None = None
 
     def with_key(self, key: Mapping[str, str], timestamp: int, *, is_of_source: bool) -> Stored:
@@ -118,6 +118,12 @@ class OffsetTable:
             where = " AND ".join(f"{column} = ?" for column in equal)
             self._execute(f"UPDATE {_NAME} SET {changes} WHERE {where}", *values, *equal.values())
         return self._database.changed_count() == 1
+
+    def set_sent_columns(self, connector: str, topic: str, columns: str) -> None:
+        """Give the offsets of a topic their `Stored.sent_columns`, if they lack them."""
+        where = "connector = ? AND topic = ? AND sent_columns IS NULL"
+        sql = f"UPDATE {_NAME} SET sent_columns = ? WHERE {where}"
+        self._execute(sql, columns, connector, topic)
 
     def _select(self, column: str, value: str) -> Rows:
         sql = f"SELECT {', '.join([*_KEY, *self._columns])} FROM {_NAME} WHERE {column} = ?"

@@ -18,6 +18,7 @@ from pabal.connect._api import ConfigError, Sink
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sinks import evolution, jdbc
 from pabal.connect._sinks.database import Database, Name, Table
+from pabal.connect._sinks.earlier_formats import Upgrade
 from pabal.connect._sinks.edits import Edit, read_as_declared
 from pabal.connect._sinks.nanoseconds import keep_nanoseconds
 from pabal.connect._sinks.row_changes import Message, messages_of, oldest_partition_first
@@ -114,6 +115,16 @@ class SqlSink(Sink, ABC):
         self._finds_key = is_upsert and self.key_from == "auto" and not self.key
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._text_keys = TextKeys(self._database, may_alter=self.alter_tables)
+        replaces_rows = is_upsert and self._has_row_for_key() and not self.partial_updates
+        upgrade = Upgrade(
+            context=self.context,
+            replaces_rows=replaces_rows,
+            finds_key=self._finds_key,
+            deletes=self.deletes,
+            lower_case=self.lower_case,
+            key_of=lambda one, table: self._key_of(one, ("", 0, 0), self._primary_key(one, table)),
+            selected=self._selected,
+        )
         self._writer = SqlWriter(
             self._database,
             self.context,
@@ -121,9 +132,10 @@ class SqlSink(Sink, ABC):
             table_of=lambda topic: self._table_of(topic, self._database),
             prepare=self._prepared,
             follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
-            replaces_rows=is_upsert and self._has_row_for_key() and not self.partial_updates,
+            replaces_rows=replaces_rows,
             may_create=self.create_tables,
             may_alter=self.alter_tables and self.create_tables,
+            upgrade=upgrade,
         )
 
     def close(self) -> None:
@@ -162,7 +174,7 @@ class SqlSink(Sink, ABC):
             for record in records:
                 if (record.key or b"").startswith(b"{"):
                     self.context._require_one_table(record.topic, record.headers)
-        follows_marks = self._finds_key and self.deletes and self._writer.is_new
+        follows_marks = self._finds_key and self.deletes
         messages = messages_of(
             records, self.context.reject, lower_case=self.lower_case, follows_marks=follows_marks
         )
@@ -211,10 +223,8 @@ class SqlSink(Sink, ABC):
         keep_nanoseconds(changes, table.types if table else ())
         topic = messages[0].place[0]
         if self._finds_key:
-            # The sink of an earlier release goes on with a user's table as it did.
-            is_open = table is None or table.is_ours or self._writer.is_new
             keyed = messages if self.deletes else [one for one in messages if one.has_row]
-            name_keys(keyed, table, lambda: is_open and self.context._is_compacted(topic))
+            name_keys(keyed, table, lambda: self.context._is_compacted(topic))
         edits: list[Edit] = []
         for message in messages:
             for change in message.changes:
@@ -329,7 +339,7 @@ class SqlSink(Sink, ABC):
 
     def _has_exact_key(self, change: Change, topic: str) -> bool:
         """Return whether other spellings of a change's key are other rows, as in a table."""
-        if self._finds_key and self._writer.is_new:
+        if self._finds_key:
             return True
         is_named = change.has_named_key or change.row_key is not None
         is_exact = is_named or not (change.operation is None or change.is_bare_tombstone)

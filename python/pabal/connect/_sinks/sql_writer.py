@@ -13,6 +13,7 @@ from pabal._rows.json_values import from_json, to_json
 from pabal.connect._api import ConfigError, Context
 from pabal.connect._sinks.cascades import Cascades
 from pabal.connect._sinks.database import Cause, Database, Name, Table
+from pabal.connect._sinks.earlier_formats import Upgrade
 from pabal.connect._sinks.edits import Edit, Identity, apply, clear_missing
 from pabal.connect._sinks.evolution import fold
 from pabal.connect._sinks.key_changes import KeyHistory, count_before_change, named, newest_key
@@ -50,6 +51,7 @@ class SqlWriter:
     replaces_rows: bool  # A field that a record lacks is cleared.
     may_create: bool
     may_alter: bool
+    upgrade: Upgrade
 
     def __post_init__(self) -> None:
         self._table = OffsetTable(self.database, self.context.log)
@@ -60,24 +62,35 @@ class SqlWriter:
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
         self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
         self._sent: dict[str, set[str]] = {}  # `Stored.sent_columns` by topic.
-        self.is_new = True  # All offsets of the connector have them.
         self._program_keys = ProgramKeys(self.context._superseded, self._rekey)
         self._cascades = Cascades(self.database, self._table, self._topics_of)
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         """Return the stored offsets, from which this task goes on."""
-        stored = self._table.of_connector(self.context.name)
-        self._offsets.update({at: stored.get(at) for at in partitions})
-        if self.replaces_rows and not stored and not self._table.has("sent_columns"):
+        if self.replaces_rows and not self._table.has("sent_columns"):
             raise ConfigError(
                 "table _pabal_offsets lacks the column sent_columns, so rows would keep the fields "
-                "that their records drop; have its owner add it as text, or set partial_updates"
+                "that their records drop; have its owner add it as text, or set "
+                "partial_updates=True"
             )
-        self.is_new = all(one.sent_columns for one in stored.values())
-        self.is_new &= self._table.has("sent_columns")
+        stored = self._upgraded(self._table.of_connector(self.context.name))
+        self._offsets.update({at: stored.get(at) for at in partitions})
         for at, one in stored.items():
             self._sent.setdefault(at.topic, set()).update(from_json(one.sent_columns or "[]"))
         return {at: stored[at].next_offset for at in partitions if at in stored}
+
+    def _upgraded(self, stored: dict[TopicPartition, Stored]) -> dict[TopicPartition, Stored]:
+        """Return the offsets, after giving ``sent_columns`` to those of earlier formats."""
+        topics = {at.topic for at, one in stored.items() if one.sent_columns is None}
+        if not (topics := topics & self.context.topic_ids.keys() - self._sent.keys()):
+            return stored
+        tables = {topic: self.database.describe(self.table_of(topic)) for topic in sorted(topics)}
+        sent = self.upgrade.sent_columns(tables)
+        if self._table.has("sent_columns"):
+            with self.database.transaction():
+                for topic, columns in sent.items():
+                    self._table.set_sent_columns(self.context.name, topic, to_json(sorted(columns)))
+        return self._table.of_connector(self.context.name)
 
     def knows_topic(self, at: TopicPartition) -> bool | None:
         """See `Sink.knows_topic`."""
@@ -359,7 +372,7 @@ class SqlWriter:
                 table = described.get(name) or self.database.describe(name)
                 for _, of_topic in groupby(run, lambda message: message.place[0]):
                     table, edits = self.prepare(name, table, part := list(of_topic))
-                    if table and self.replaces_rows and self.is_new:
+                    if table and self.replaces_rows:
                         clear_missing(table, edits, self._sent.setdefault(part[0].place[0], set()))
                     prepared.append((part, name, edits))
                 tables[name] = table
@@ -447,7 +460,7 @@ class SqlWriter:
         return offsets
 
     def _new(self, at: TopicPartition, offset: int) -> Stored:
-        sent = to_json(sorted(self._sent.get(at.topic, ()))) if self.is_new else None
+        sent = to_json(sorted(self._sent.get(at.topic, ())))
         with blocking([at]):
             table = ".".join(self.table_of(at.topic))
             return Stored(offset, self._id(at), table, sent_columns=sent)

@@ -175,8 +175,7 @@ class TableSource(PollingSource[PollOffset]):
 
     def read(self, offset: PollOffset | None) -> Iterator[SourceItem[PollOffset]]:
         table = self.context.part["table"]
-        if offset is None:  # Earlier releases took the key for the column, and such sources go on.
-            self._require_column()
+        self._require_column()
         current: PollOffset = {"floor": [], "sent": [], **(offset or {})}
         while True:
             if (revised := self._revised(table, current)) != current:
@@ -205,7 +204,8 @@ class TableSource(PollingSource[PollOffset]):
         if self.column is None:
             raise ConfigError(
                 "set column to one that grows with each change, such as updated_at, or polling "
-                f"would miss updates; if rows are only inserted, set it to {self.key[0]}"
+                "would miss updates; if rows are only inserted, or to go on from the offsets of a "
+                f"source that ran without it, set column={self.key[0]!r}"
             )
 
     def _topic(self, table: str) -> str:

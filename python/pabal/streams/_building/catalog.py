@@ -128,8 +128,7 @@ class ClusterCatalog:
 
     def _sampled(self, reading: Reading) -> SampledRows:
         found = reading.found
-        count = _SAMPLED_OFFSETS // max(len(found.ends), 1) + 1
-        records = topic_types.outer_records(self._clients, reading.topic, found.ends, count)
+        records = topic_types.records_at_ends(self._clients, reading.topic, _SAMPLED_OFFSETS)
         messages = ((record.key, record.value, record.headers) for record in records)
         try:
             if found.needs_translation:

@@ -59,10 +59,11 @@ _Origins = Mapping[str, set[_Column]]  # By the names of a step's columns.
 
 def check_comparisons(steps: Mapping[Step, list[int]], clients: Clients) -> None:
     """Raise `ValueError` if `Steps.ordered` compare a column otherwise than its writer does."""
+    if clients.settings["collation"] == "binary":
+        return
     check_frames(steps, partial(_written_types, clients))
     announced = cache(partial(announced_columns.read, clients))
-    compared = () if clients.settings["collation"] == "binary" else _compared_columns(steps, "text")
-    for step, text, call in compared:
+    for step, text, call in _compared_columns(steps, "text"):
         announcement = announced(text.topic)
         collation = announcement.collations.get(text.name) if announcement else None
         if collation == "loose":

@@ -64,6 +64,10 @@ def _fully_joined(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
     try:
         by_key = join.of_tables(on, left_on, right_on)
     except ValueError:  # They are not both keys. The left join raises any other mistake again.
+        if join.nulls_equal:
+            raise ValueError(
+                "nulls_equal=True is for a join of two keys; call fill_null on other columns"
+            ) from None
         if on is None or any(repr(part) != repr(column(name)) for name, part in key_of(on)):
             return _by_columns(join, None, lefts, rights, coalesces=False)  # As in Polars.
         joined = _by_columns(join, on, None, None, coalesces=True)
@@ -72,7 +76,7 @@ def _fully_joined(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
         copies = (copies - own) & {*joined.names}
         return joined.without(sorted(copies)) if copies else joined
     parts = zip(key_origins(join.left.step), key_origins(join.right.step), strict=False)
-    if any(all(map(may_be_null, pair)) for pair in parts):
+    if not join.nulls_equal and any(all(map(may_be_null, pair)) for pair in parts):
         with suppress(ValueError):  # After a cast, only the keys may be comparable.
             return _beside(_by_columns(join, on, left_on, right_on, coalesces=True), by_key)
     return by_key

@@ -27,7 +27,7 @@ from pabal.streams._building.sources import OPAQUE_KEY
 from pabal.streams._building.steps import Step, rebuilt
 from pabal.streams._functions.stateless import key_serializer_call
 
-__all__ = ["with_joined_keys"]
+__all__ = ["only_looked_up", "with_joined_keys"]
 
 _SERIALIZERS: dict[object, serializers.Serializer] = {
     serializers.short_deserializer: serializers.short_serializer,
@@ -61,12 +61,12 @@ def with_joined_keys(
     # Decoding a source's keys for one join changes them for its other joins, so repeat.
     while any(map(program.adapt, joins)):
         pass
-    for join in _only_looked_up(steps):
+    for join in only_looked_up(steps):
         program.changed[join] = {"pairs_nulls": True}
     return [*rebuilt(steps, program.checked)]
 
 
-def _only_looked_up(steps: Mapping[Step, list[int]]) -> list[Step]:
+def only_looked_up(steps: Mapping[Step, list[int]]) -> list[Step]:
     """Return the joins by key whose rows with a null key reach no result, since none matches."""
     listed, read = [*steps], {index for inputs in steps.values() for index in inputs}
     shown = {

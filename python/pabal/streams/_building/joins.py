@@ -30,6 +30,7 @@ class Join:
     how: How
     suffix: str
     name: str | None
+    nulls_equal: bool = False  # Only for a full join of two keys.
 
     def __post_init__(self) -> None:
         if self.how not in get_args(How):
@@ -116,12 +117,6 @@ class Join:
         copies = {name for name in added if right_name(sides, self.suffix, name) in named}
         return replace(joined, copies=joined.copies | copies)
 
-    def _refers_to_own_kind(self, on: Columns) -> bool:
-        """Whether both sides read these columns from alike topics, as for an employee's boss."""
-        origins = [origin_of(side.step, part) for side in (self.left, self.right) for _, part in on]
-        are_read = all(own.step.kind == "source" and not own.is_computed for own in origins)
-        return are_read and len({frozenset(own.step.names) for own in origins}) == 1
-
     def without_copies(self, joined: Node, on: Exprs) -> Node:
         """Drop the right side's copy of a column in ``on`` that a bare key is declared to hold.
 
@@ -159,7 +154,8 @@ class Join:
         """Add a join that uses the keys of the sides ``keyed``, and yields ``shared`` only once."""
         has_left_key = left in keyed and left.names_key(in_order=True)
         if has_left_key and right in keyed and right.names_key(in_order=True):
-            return self._step("join_tables", checks=left.checks(0) + right.checks(1))
+            checks = left.checks(0) + right.checks(1)
+            return self._step("join_tables", checks=checks, pairs_nulls=self.nulls_equal)
         is_key = right in keyed and (by_name or right.names_key(in_order=False))
         if is_key or (by_name and not right.has_all):
             return self._look_up("join_foreign", left.columns, right, by_name=by_name)
@@ -173,8 +169,6 @@ class Join:
     def _look_up(self, kind: str, left: Columns, right: KeyMatch, **options: object) -> Node:
         key = right.in_key_order(left)
         checks = right.checks(1, [self.left.step.type_of(part) for _, part in key])
-        if checks and options["by_name"] and self._refers_to_own_kind(right.columns):
-            checks = [check._replace(is_recent=True) for check in checks]
         if not (right.has_all or right.is_key or right.is_unseen):
             options["refusal"] = right.advice()  # A row cannot be checked for a part of its key.
         joined = self._step(kind, key=key, checks=checks, **options)

@@ -31,7 +31,6 @@ class KeyCheck(NamedTuple):
     written: Columns
     types: Sequence[tuple[Type, Type]]  # Of each column, and of what it is compared with.
     message: str
-    is_recent: bool = False  # Programs of format 8 go on without it.
 
     @property
     def columns(self) -> Columns:

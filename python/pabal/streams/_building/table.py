@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
+from pabal._base.arguments import flag
 from pabal.streams._building import table_steps
 from pabal.streams._building.aggregate_steps import total_of
 from pabal.streams._building.flow import Flow
@@ -110,6 +111,7 @@ class Table(Flow[T]):
         left_on: Exprs = None,
         right_on: Exprs = None,
         how: TableHow = "inner",
+        nulls_equal: bool = False,
         suffix: str = "_right",
         name: str | None = None,
     ) -> Table[Row]:
@@ -125,6 +127,8 @@ class Table(Flow[T]):
         how : {"inner", "left", "full", "semi", "anti", "cross"}
             ``"semi"`` keeps the rows of this table that have a match, and ``"anti"`` those that
             have none; neither adds columns. ``"cross"`` pairs all rows.
+        nulls_equal : bool
+            For a full join of two keys: whether two groups with null in their keys are one row.
         suffix, name
             As in `Stream.join`.
 
@@ -148,11 +152,13 @@ class Table(Flow[T]):
         if how not in get_args(TableHow):
             names = ", ".join(map(repr, get_args(TableHow)))
             raise ValueError(f"how must be one of {names}, not {how!r}")
+        if flag(nulls_equal, "nulls_equal") and how != "full":
+            raise ValueError("nulls_equal=True is for how='full'; otherwise call fill_null first")
         left, right = self._node, other._node
         if how != "cross":
             left = for_comparing(left, left_on if on is None else on)
             right = for_comparing(right, right_on if on is None else on)
-        join = partial(Join, left, right, suffix=suffix, name=name)
+        join = partial(Join, left, right, suffix=suffix, name=name, nulls_equal=nulls_equal)
         match how:
             case "cross":
                 if any(given is not None for given in (on, left_on, right_on)):

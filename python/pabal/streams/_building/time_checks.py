@@ -3,30 +3,30 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Iterator
 from dataclasses import replace
 
-from pabal import _core
 from pabal.streams._building.steps import Ordered, Step
+from pabal.tables._expressions.expr import Expr
 from pabal.tables._expressions.functions import record
 
-__all__ = ["is_outside_utc", "require_grace", "with_zone_check"]
+__all__ = ["is_outside_utc", "lacking_grace", "require_grace", "with_zone_check", "without_utc"]
 
 
-def require_grace(steps: Ordered, plan: _core.Plan, exempt_stores: Collection[str]) -> None:
-    """Raise a `ValueError` for a window without ``grace=`` whose rows may come out of order."""
-    listed, nodes = [*steps], plan.nodes
-    for store in plan.stores:
-        index = nodes[store.step].written
-        if index is None or store.name in exempt_stores:
-            continue
-        step = listed[index]
+def require_grace(steps: Ordered) -> None:
+    """Raise a `ValueError` for the first step of `lacking_grace`."""
+    for step, verb in lacking_grace(steps):
+        raise ValueError(
+            f"{step.label} needs grace= to run on a cluster: tell {verb}() how far out of "
+            "order rows may arrive, as in grace='1m'; rows that come later become dead letters"
+        )
+
+
+def lacking_grace(steps: Ordered) -> Iterator[tuple[Step, str]]:
+    """Yield each window without ``grace=`` whose rows may come out of order, and its method."""
+    for step in steps:
         if step.options.get("lacks_grace") and any(map(_may_be_out_of_order, step.inputs)):
-            verb = {"aggregate": "window", "over": "over"}.get(step.kind, "join")
-            raise ValueError(
-                f"{step.label} needs grace= to run on a cluster: tell {verb}() how far out of "
-                "order rows may arrive, as in grace='1m'; rows that come later become dead letters"
-            )
+            yield step, {"aggregate": "window", "over": "over"}.get(step.kind, "join")
 
 
 def _may_be_out_of_order(step: Step) -> bool:
@@ -42,6 +42,12 @@ def _may_be_out_of_order(step: Step) -> bool:
 def is_outside_utc() -> bool:
     """Return whether a time without a zone is ambiguous, as `Topic.write` takes it for local."""
     return bool(time.timezone or time.altzone)
+
+
+def without_utc(time: Expr) -> Expr:
+    """Return a source's time as it was before its author named UTC as its zone."""
+    names_utc = time._function == "dt.replace_time_zone" and repr(time).endswith('("UTC")')
+    return time._arguments[0] if names_utc else time
 
 
 def with_zone_check(step: Step) -> Step:

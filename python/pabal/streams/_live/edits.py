@@ -33,9 +33,14 @@ class Defined:
     inputs: Sequence[Sequence[int]]  # Of each step.
     digests: Sequence[str]
     outlines: Sequence[Outline]
+    former: Mapping[str, str]  # See `earlier_formats.former_digests`.
     inferred: Mapping[str, Inferred]  # By topic.
     spellings: Mapping[str, Spelling]  # See `output_keys`.
     partitioners: Mapping[str, str]
+
+    def current(self, stored: Sequence[str]) -> set[str]:
+        """Return the digests that the steps with these stored ones have in this plan."""
+        return {*stored, *(self.former[one] for one in stored if one in self.former)}
 
 
 class Branch:
@@ -100,11 +105,12 @@ class Branch:
         # Up to format 9, digests covered the bytecode of functions, so they cannot be compared.
         has_bytecode = earlier.results and earlier.code is None
         results = {one for one, own in self.results.items() if not (has_bytecode and own.functions)}
-        return bool(has_run and results - {*earlier.results})
+        return bool(has_run and results - self._defined.current(earlier.results))
 
     def edited(self, listing: ProgramTopic) -> set[str]:
         """Return those of the `outlines` that the version that ran last did not have."""
         if (earlier := listing.version) and earlier.outlines is not None:
+            earlier = earlier._replace(outlines=[*self._defined.current(earlier.outlines)])
             return {name for name, one in self.outlines.items() if not _had(earlier, one)}
         # Up to format 8, there are only digests, which also change when a topic gains a column.
         now, before = self._defined.inferred, listing.inferred

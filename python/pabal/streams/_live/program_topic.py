@@ -3,7 +3,7 @@
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
-inferred for a source. ``format`` serves `earlier_formats`, ``spelling/TOPIC`` and
+inferred for a source. ``format`` is that of the first start, ``spelling/TOPIC`` and
 ``partitioner/TOPIC`` serve `output_keys`, and ``caller/DIGEST`` serves `callers`. ``failure`` has
 the error with which an instance has ended, until one starts. All this is in the first partition;
 the second one is the program's `commit_log`. Its `LISTED` has these keys, since links need them
@@ -70,7 +70,7 @@ class ProgramTopic:
 
     @property
     def format(self) -> int:
-        """The format of the program's first start, whose behaviour it keeps until a reset."""
+        """The format of the program's first start, whose columns it keeps until a reset."""
         if entry := self._entries.get("format"):
             return int(entry["number"])
         if not self._entries:
@@ -114,6 +114,11 @@ class ProgramTopic:
     def is_new(self) -> bool:
         """Whether no start has been completed."""
         return self.version is None and self.format == FORMAT
+
+    @property
+    def is_unchecked(self) -> bool:
+        """Whether it began before format 9, and has yet to pass `earlier_formats`."""
+        return self.format < FORMAT and (self.version is None or self.version.code is None)
 
     @property
     def spellings(self) -> dict[str, Spelling]:

@@ -56,7 +56,8 @@ def apply(
         data = in_memory.with_zones(data, sources[topic], at.get(topic))
         records[topic] = in_memory.records_of(data, rows, key.get(topic), at.get(topic), time)
     plan = program._plan(steps, failures, in_memory.InputCatalog(records))
-    check_frames(steps, lambda topic: _types_of(inputs.get(topic)))
+    if program._started_with.get("collation") != "binary":
+        check_frames(steps, lambda topic: _types_of(inputs.get(topic)))
     has_times = bool(at) or any(node.has_own_times for node in plan.nodes)
     driver = _core.Driver(plan, 1, {}, now, None, False, sorts_by_time=has_times)
     for topic, listed in records.items():

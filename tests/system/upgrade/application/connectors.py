@@ -17,6 +17,7 @@ from pabal.connect import ConnectRecord, Source, SourceRecord
 
 SALES = {"topics": ["till.sales"]}
 POLLED = {"class": "table", "driver": "sqlite3", "dsn": "till.db", "tables": ["sales"]}
+POLLED["column"] = "id"  # Up to format 8, the sources ran without it.
 # A worker without a group gets these at each start.
 ALONE: dict[str, dict[str, Any]] = {
     "till": {"class": "sqlite", "path": "till.db"},

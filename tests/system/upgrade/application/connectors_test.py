@@ -16,7 +16,7 @@ import pytest
 from pyiceberg.catalog import load_catalog
 
 import pabal
-from pabal.connect import Connectors
+from pabal.connect import ConnectorFailed, Connectors
 from pabal.schemas import AvroDeserializer
 from system.upgrade.application import connectors
 from system.upgrade.application.stored import ARCHIVES, name_of, opened, records
@@ -84,6 +84,13 @@ def test_sources_and_sinks_go_on_from_their_offsets() -> None:
     found = targets()
     assert found == dict.fromkeys(found, SALES)
     assert Path("guests.log").read_text() == "ann\nbob\ncyd\n"
+
+
+def test_a_stored_source_without_a_column_names_it() -> None:
+    with opened() as cluster, cluster.worker() as worker:
+        worker.create("recent", {**connectors.ALONE["recent"], "column": None})
+        with pytest.raises(ConnectorFailed, match="set column='id'"):
+            worker.wait_until_caught_up("recent", retries=0)
 
 
 def test_a_source_of_csv_goes_on_with_the_same_types() -> None:

@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 import pabal
+from pabal.streams import IncompatibleProgramError
 from system.upgrade.application.program import order, program, send
 from system.upgrade.application.stored import ARCHIVES, name_of, opened, records
 
@@ -121,12 +122,12 @@ def restored_count(running: pabal.streams.Running) -> int:
 
 
 @pytest.mark.parametrize(
-    ("unpacked", "origin", "grace"),
+    ("unpacked", "origin", "lacked_grace"),
     [
         pytest.param(
             path,
             origin,
-            0 if name_of(path) >= "format_9" else None,
+            name_of(path) < "format_9",
             id=f"{name_of(path)}-{origin}",
             marks=pytest.mark.exhaustive if origin == "changelogs" and path != ARCHIVES[0] else (),
         )
@@ -135,12 +136,15 @@ def restored_count(running: pabal.streams.Running) -> int:
     ],
     indirect=["unpacked"],
 )
-def test_a_program_goes_on_with_its_state(origin: str, grace: int | None) -> None:
+def test_a_program_goes_on_with_its_state(origin: str, lacked_grace: bool) -> None:
     if origin == "changelogs":
         shutil.rmtree("state")
-    shop = program(grace)
+    shop = program()
     with opened() as cluster:
         topics = set(cluster.topics())
+        if lacked_grace:
+            with pytest.raises(IncompatibleProgramError, match=r"(pass grace=0 to .*){4}"):
+                program(grace=None).start(cluster, state_dir="state")
         send(cluster, NEW)
         with shop.start(cluster, state_dir="state") as running:
             assert {change.kind for change in running.changes} == {"kept"}

@@ -82,7 +82,7 @@ def write_connectors(cluster: pabal.Cluster, registry_url: str) -> None:
     connectors.enter("bob")
     with cluster.worker() as worker:
         for name, config in connectors.alone(registry_url).items():
-            worker.create(name, config | ({"column": "id"} if config["class"] == "table" else {}))
+            worker.create(name, config)
         Path("prices.csv").write_text("item;price\ntea;2,50\njam;4,25\n", encoding="utf-8")
         worker.create("prices", connectors.PRICES)
         worker.wait_until_caught_up(retries=0)
