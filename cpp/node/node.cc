@@ -13,7 +13,6 @@
 #include "broker/security.h"
 #include "broker/telemetry/client_telemetry.h"
 #include "broker/topic_creation.h"
-#include "controller/directories.h"
 #include "controller/users.h"
 #include "io/gate.h"
 #include "links/links.h"
@@ -21,25 +20,23 @@
 #include "metadata/cluster_delta.h"
 #include "metadata/cordon.h"
 #include "metadata/features.h"
-#include "metadata/metric_names.h"
 #include "node/broker_shard.h"
 #include "node/checked_clock.h"
 #include "node/foreign_data.h"
 #include "node/health.h"
 #include "node/ineffective_settings.h"
 #include "node/kerberos_logins.h"
-#include "node/lag_metrics.h"
+#include "node/listeners.h"
 #include "node/log_directories.h"
-#include "node/partition_access.h"
+#include "node/node_metrics.h"
 #include "node/reserve.h"
+#include "node/start_checks.h"
 #include "runtime/controller/controller.h"
 #include "runtime/membership/broker_lifecycle.h"
 #include "runtime/membership/controller_link.h"
 #include "runtime/membership/controller_registration.h"
 #include "runtime/membership/directory_assignments.h"
 #include "runtime/partitions/balancer.h"
-#include "security/certificate_review.h"
-#include "security/text.h"
 
 namespace pabal::node {
 namespace {
@@ -76,19 +73,6 @@ private:
     static IoError refusal() { return {ENETUNREACH, "a dry run contacts no other node"}; }
 };
 
-// Returns whether two listeners on these hosts need different ports. The system's rules for
-// wildcards and IP versions decide that, so it is tried on a free port.
-bool hosts_overlap(io::Network& network, const std::string& first, const std::string& second) {
-    const auto held = network.listen({first, 0});
-    return held.ok() && !network.listen({second, (*held)->local().port}).ok();
-}
-
-struct Bound {
-    metadata::ListenerConfig config;
-    std::unique_ptr<io::Listener> listener;
-    metadata::Endpoint advertised;  // With the chosen port.
-};
-
 io::Task<std::vector<std::pair<std::string, std::string>>> report_sick_brokers(
     const runtime::BrokerHealth* health) {
     std::vector<std::pair<std::string, std::string>> entries;
@@ -122,24 +106,15 @@ struct Node::Parts {
     }
 
     io::Ports with_checked_clock(const io::Ports& shard);
-    Result<std::unique_ptr<io::Listener>> listen(const std::string& name,
-                                                 const io::Address& address);
-    Status bind();
-    Status make_listeners_private();
     void close_metadata_folder();
-    void review_advertised_hosts() const;
-    void review_absent_disks(const metadata::ClusterImage& image) const;
     // The part of the start that needs nothing but this node's settings and files.
     io::Task<Status> prepare(runtime::ControllerOptions* controller_options);
     // Opens the node's files, and starts its part in the quorum.
     io::Task<Status> open(runtime::ControllerOptions controller_options);
     io::Task<Status> start();
     io::Task<Status> dry_run();
-    Status check_access(const metadata::ClusterImage& image);
     // Returns the directories that have a reserve, unless they are offline.
     std::vector<std::string> reserving_directories() const;
-    io::Task<std::vector<std::string>> release_reserves();
-    io::Task<void> refill_reserves(std::vector<std::string> paths);
     void report_unclean_directories();
     // Stops everything that start() has started, in the order of a clean shutdown.
     io::Task<void> stop();
@@ -153,11 +128,9 @@ struct Node::Parts {
     void serve(bool controllers);
     io::Task<void> end_control();
     io::Task<void> release();
-    Status check_offline_directories(const metadata::ClusterImage& image) const;
     void failed(const std::string& why);
     io::Task<void> apply_faults();
     io::Task<std::string> render_metrics();
-    io::Task<void> add_directory_metrics(Metrics* metrics);
     std::string why_not_ready() const;
 
     metadata::BrokerConfig config;
@@ -177,8 +150,7 @@ struct Node::Parts {
     // Keeps metrics and faults away while the shards are released.
     io::Turnstile shards_in_use;
     LogDirectories directories;
-    std::vector<Bound> bound;
-    std::unique_ptr<io::Listener> metrics_listener;
+    Listeners bound;
     std::vector<Endpoint> listeners;
 
     // In the order of creation; they are destroyed in reverse order.
@@ -279,90 +251,6 @@ io::Ports Node::Parts::with_checked_clock(const io::Ports& shard) {
     return {checked, network, disk, random, open_store, compute, give_way};
 }
 
-// In a dry run, returns null for an address that another process uses.
-Result<std::unique_ptr<io::Listener>> Node::Parts::listen(const std::string& name,
-                                                          const io::Address& address) {
-    auto listening = ports.network.listen(address);
-    if (listening.ok()) return std::move(*listening);
-    const auto refused = [&name](const std::string& why) {
-        return Error{ErrorCode::invalid_config, name + " cannot be opened: " + why};
-    };
-    if (listening.error().errno_value != EADDRINUSE) return refused(listening.error().message);
-    for (const Bound& each : bound) {
-        const metadata::Endpoint& own = each.config.bind;
-        if (own.port == address.port && hosts_overlap(ports.network, own.host, address.host))
-            return refused("listener " + own.name + " has port " + std::to_string(own.port) +
-                           " too; give each its own");
-    }
-    if (!forecast) return refused(listening.error().message);
-    forecast->busy_ports.push_back(io::text(address));
-    return std::unique_ptr<io::Listener>();
-}
-
-Status Node::Parts::bind() {
-    for (const metadata::ListenerConfig& listener : config.listeners()) {
-        Bound made;
-        made.config = listener;
-        const io::Address address{listener.bind.host, listener.bind.port};
-        PABAL_TRY_ASSIGN(made.listener, listen("listener " + listener.bind.name, address));
-        made.advertised = listener.advertised;
-        if (made.advertised.name.empty()) made.advertised.name = listener.bind.name;
-        made.advertised.host = advertised_host(listener, directories.host_names);
-        if (made.advertised.port == 0)
-            made.advertised.port = made.listener ? made.listener->local().port : address.port;
-        bound.push_back(std::move(made));
-    }
-    PABAL_TRY(make_listeners_private());
-    std::string metrics_address = config.text("pabal.metrics.listener");
-    if (!metrics_address.empty()) {
-        const auto address = io::parse_address(metrics_address);
-        if (!address) {
-            return Error{ErrorCode::invalid_config,
-                         "pabal.metrics.listener is '" + metrics_address + "'; expected HOST:PORT"};
-        }
-        PABAL_TRY_ASSIGN(metrics_listener, listen("pabal.metrics.listener", *address));
-    }
-    return Status();
-}
-
-Status Node::Parts::make_listeners_private() {
-    for (const std::string& given : config.list("pabal.private.listeners")) {
-        const std::string name = security::to_upper(given);
-        const auto named = std::ranges::find_if(
-            bound, [&name](const Bound& each) { return each.config.bind.name == name; });
-        // Brokers without a controller may share the setting with those that have one.
-        if (named == bound.end() && name != config.controller_listener()) {
-            return Error{ErrorCode::invalid_config,
-                         "pabal.private.listeners names " + given + ", which is not in listeners"};
-        }
-        if (named == bound.end() || !named->listener || !options.check_user) continue;
-        named->listener = private_listener(std::move(named->listener), options.check_user,
-                                           &ports.clock, log.with({{"listener", name}}));
-    }
-    return Status();
-}
-
-void Node::Parts::review_advertised_hosts() const {
-    const HostNames& names = directories.host_names;
-    if (names.of_kafka && names.canonical && names.of_kafka != names.canonical) {
-        log.warning("this machine has another name than Kafka advertised; to keep that one, set "
-                    "advertised.listeners",
-                    {{"host", *names.canonical}, {"before", *names.of_kafka}});
-    }
-    for (const Bound& each : bound) {
-        const auto listener = security.listener(each.config.bind.name);
-        // Static voters are reached by their names in controller.quorum.voters.
-        const bool is_unused = each.config.controller && !config.quorum_voters().empty();
-        if (is_unused || !listener || !listener->tls) continue;
-        if (security::covers_host(*listener->tls, each.advertised.host)) continue;
-        log.warning("the certificate does not cover the advertised host, so clients that check it "
-                    "will not connect; set advertised.listeners, or renew the certificate",
-                    {{"listener", each.advertised.name},
-                     {"host", each.advertised.host},
-                     {"subject", listener->tls->subject}});
-    }
-}
-
 // The log, its snapshots and the store hold SCRAM credentials and the passwords of links. Blocks.
 void Node::Parts::close_metadata_folder() {
     const std::string folder = config.metadata_log_directory() + "/__cluster_metadata-0";
@@ -391,17 +279,15 @@ io::Task<Status> Node::Parts::prepare(runtime::ControllerOptions* controller_opt
         if (!claimed->ok()) return;
         directories = std::move(**claimed);
         close_metadata_folder();
-        for (const std::string& path : reserving_directories()) {
-            if (keep_reserve(ports.disk, path, random)) continue;
-            log.warning(
-                "the disk is full and has no reserve: free space before the next restart, but do "
-                "not delete a partition's files",
-                {{"directory", path}});
-        }
+        keep_reserves(ports.disk, reserving_directories(), random, log);
     };
     co_await ports.disk.run(claim);
     if (!claimed->ok()) co_return claimed->error();
-    co_return bind();
+    auto opened = open_listeners(ports.network, config, directories.host_names,
+                                 forecast ? &forecast->busy_ports : nullptr);
+    if (!opened.ok()) co_return opened.error();
+    bound = std::move(*opened);
+    co_return make_listeners_private(&bound, config, options.check_user, &ports.clock, log);
 }
 
 // Runs the start as far as it gets without other nodes and without the partitions' logs. The real
@@ -412,8 +298,8 @@ io::Task<Status> Node::Parts::dry_run() {
     runtime::ControllerOptions controller_options;
     Status prepared = co_await prepare(&controller_options);
     if (!prepared.ok()) co_return prepared;
-    metrics_listener.reset();
-    for (Bound& each : bound) {
+    bound.metrics.reset();
+    for (BoundListener& each : bound.kafka) {
         each.listener.reset();
         const metadata::Endpoint& endpoint = each.advertised;
         forecast->advertised.push_back({endpoint.name, endpoint.host, endpoint.port});
@@ -421,7 +307,9 @@ io::Task<Status> Node::Parts::dry_run() {
     const StoredMetadata stored(ports.disk, config, StoredMetadata::Scope::whole);
     Status status = co_await open(std::move(controller_options));
     if (status.ok()) status = refuse_foreign_data(ports.disk, config, stored);
-    if (status.ok()) status = check_access(stored.image());
+    if (status.ok())
+        status = check_access(ports.disk, config, directories.metadata_directory,
+                              *first->partitions, stored.image(), log);
     // An only voter needs no other node to lead, and to register its broker.
     if (status.ok() && !failure && config.is_broker() && quorum->is_leader())
         status = co_await lifecycle->start();
@@ -435,54 +323,17 @@ io::Task<Status> Node::Parts::dry_run() {
     forecast->formatted = directories.formatted;
     forecast->slips = options.slips;
     forecast->founds_cluster = quorum->is_leader() && stored.image().offset() < Offset(0);
-    review_absent_disks(stored.image());
+    if (config.is_broker()) review_absent_disks(*first->partitions, stored.image(), log);
     security.apply(stored.image());
     co_await security.reload();
     log_unusable_settings(config, metadata::ClusterDelta::all_of(stored.image()), stored.image(),
                           log);
-    review_advertised_hosts();
+    review_advertised_hosts(bound, directories.host_names, config, security, log);
     security.review_trust_stores();
     if (!quorum->is_leader() || stored.image().brokers().size() > 1)
         security.review_own_certificates();
     co_return co_await try_kerberos_logins(&ports, &config, &security, &directories.host_names,
                                            &log);
-}
-
-void Node::Parts::review_absent_disks(const metadata::ClusterImage& image) const {
-    if (!config.is_broker()) return;
-    const std::size_t count = first->partitions->count_on_absent_disks(image);
-    if (count == 0) return;
-    log.warning("a disk with replicas of this broker is absent; check log.dirs, and mount the disk "
-                "before the start unless it is lost",
-                {{"replicas", count}});
-}
-
-// A file that this process may not use takes its log directory offline, at the start or soon after.
-Status Node::Parts::check_access(const metadata::ClusterImage& image) {
-    const auto unusable = [](const std::string& path, const std::string& why) {
-        return Error{ErrorCode::kafka_storage_error,
-                     "log directory " + path + " cannot be used: " + why};
-    };
-    const std::string& metadata_path = config.metadata_log_directory();
-    IoStatus own = check_log_access(ports.disk, metadata_path + "/__cluster_metadata-0");
-    // Each node has to write its metadata log, so a full disk stops it.
-    const std::string trial = metadata_path + std::string(runtime::disk_check_file);
-    if (own.ok()) own = io::replace_file(ports.disk, trial, "\n");
-    if (!own.ok()) return unusable(metadata_path, own.error().message);
-    if (!config.is_broker()) return {};
-    const auto& all = first->partitions->log_directories();
-    for (const auto& directory : all) {
-        if (!directory->online()) continue;
-        const IoStatus checked = check_partition_access(ports.disk, directory->path, image);
-        if (checked.ok()) continue;
-        directory->failure = checked.error().message;
-        const bool is_last = std::ranges::none_of(all, &runtime::LogDirectory::online);
-        if (is_last || directory->id == directories.metadata_directory)
-            return unusable(directory->path, directory->failure);
-        log.error("a log directory cannot be used",
-                  {{"directory", directory->path}, {"why", directory->failure}});
-    }
-    return check_offline_directories(image);
 }
 
 io::Task<Status> Node::Parts::open(runtime::ControllerOptions controller_options) {
@@ -493,8 +344,8 @@ io::Task<Status> Node::Parts::open(runtime::ControllerOptions controller_options
         // Without its metadata log, a node cannot work.
         if (directory == directories.metadata_directory) return failed(why);
         if (!lifecycle) return;
-        if (const Status status = check_offline_directories(*publisher->image()); !status.ok())
-            return failed(status.error().message);
+        const Status status = check_offline_directories(*first->partitions, *publisher->image());
+        if (!status.ok()) return failed(status.error().message);
         lifecycle->directory_failed(directory);
     };
     partition_options.placed = [this](TopicPartition partition, DirectoryId directory) {
@@ -511,12 +362,12 @@ io::Task<Status> Node::Parts::open(runtime::ControllerOptions controller_options
     co_await first->siblings.call_each(&BrokerShard::connect_connections);
     lost_brokers = std::make_unique<broker::LostBrokers>(&ports.clock);
     // The probes answer while the logs are recovered and the quorum is awaited.
-    if (metrics_listener) {
-        std::string address = io::text(metrics_listener->local());
+    if (bound.metrics) {
+        std::string address = io::text(bound.metrics->local());
         metrics_endpoint = std::make_unique<broker::MetricsEndpoint>(
             &ports.clock, &log, [this] { return render_metrics(); },
             [this] { return why_not_ready(); });
-        metrics_endpoint->serve(std::move(metrics_listener));
+        metrics_endpoint->serve(std::move(bound.metrics));
         log.info("metrics", {{"address", address}});
     }
 
@@ -531,7 +382,7 @@ io::Task<Status> Node::Parts::open(runtime::ControllerOptions controller_options
     controller_options.counts_relapses = !options.faults;
     controller_options.on_unsupported = [this](const std::string& why) { failed(why); };
     std::vector<metadata::Endpoint> broker_endpoints;
-    for (const Bound& each : bound) {
+    for (const BoundListener& each : bound.kafka) {
         if (each.config.controller) {
             controller_options.controller_endpoints.push_back(each.advertised);
         } else {
@@ -597,11 +448,13 @@ io::Task<Status> Node::Parts::start() {
     if (config.is_controller()) controller_registration->start();
     if (config.is_broker()) {
         Status joined = co_await lifecycle->start();
-        if (joined.ok()) joined = check_offline_directories(*publisher->image());
+        if (joined.ok())
+            joined = check_offline_directories(*first->partitions, *publisher->image());
         if (!joined.ok()) co_return joined;
         log_ineffective(config, *controller->image(), log);
     }
-    review_advertised_hosts();  // By now, the dynamic key stores are loaded.
+    // By now, the dynamic key stores are loaded.
+    review_advertised_hosts(bound, directories.host_names, config, security, log);
     serve(false);
     balancer =
         std::make_unique<runtime::Balancer>(first->partitions.get(), config, &first->metrics, &log);
@@ -690,7 +543,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
 
 // Starts to accept connections of other nodes, or of clients.
 void Node::Parts::serve(bool controllers) {
-    for (Bound& each : bound) {
+    for (BoundListener& each : bound.kafka) {
         if (each.config.controller != controllers || !each.listener) continue;
         first->connections->serve(
             std::move(each.listener), each.config.bind.name,
@@ -733,7 +586,8 @@ io::Task<void> Node::Parts::stop() {
         co_await lifecycle->shut_down(deadline);
     }
     log.info("stopping", {{"connections", first->connections->count()}});
-    std::vector<std::string> released = co_await release_reserves();
+    std::vector<std::string> released =
+        co_await release_reserves(&ports, reserving_directories(), &log);
     first->connections->stop_clients();
     // Otherwise the closed connections would cost the records that members hold a try.
     first->siblings.notify_each([](BrokerShard* each) {
@@ -774,7 +628,7 @@ io::Task<void> Node::Parts::stop() {
     if (internal_replicas) co_await internal_replicas->ended();
     if (links) co_await links->ended();
     co_await release();
-    co_await refill_reserves(std::move(released));
+    co_await refill_reserves(&ports, std::move(released));
     log.info("stopped");
 }
 
@@ -788,31 +642,6 @@ std::vector<std::string> Node::Parts::reserving_directories() const {
         if (directory.online() && directory.path != paths.front()) paths.push_back(directory.path);
     }
     return paths;
-}
-
-// Returns the directories whose disks are full, and whose reserves are now free for the stop.
-io::Task<std::vector<std::string>> Node::Parts::release_reserves() {
-    std::vector<std::string> paths = reserving_directories();
-    if (paths.empty()) co_return paths;
-    const Prng random = ports.random.fork("reserve");
-    std::function<void()> work = [this, &paths, random] {
-        std::erase_if(paths, [&](const std::string& path) {
-            return !release_reserve_if_full(ports.disk, path, random);
-        });
-    };
-    co_await ports.disk.run(work);
-    for (const std::string& path : paths)
-        log.warning("the disk is full, so the stop uses its reserve", {{"directory", path}});
-    co_return paths;
-}
-
-io::Task<void> Node::Parts::refill_reserves(std::vector<std::string> paths) {
-    if (paths.empty()) co_return;
-    const Prng random = ports.random.fork("reserve");
-    std::function<void()> work = [this, &paths, random] {
-        for (const std::string& path : paths) refill_reserve(ports.disk, path, random);
-    };
-    co_await ports.disk.run(work);
 }
 
 void Node::Parts::report_unclean_directories() {
@@ -908,25 +737,10 @@ io::Task<void> Node::Parts::release() {
     publisher.reset();
     quorum.reset();
     co_await first->siblings.call_each(&BrokerShard::release);
-    bound.clear();
-    metrics_listener.reset();
+    bound = {};
     directories.locks.clear();
     partitions_started = false;
     controller_started = false;
-}
-
-// Before KIP-858, the controller replaces the leaders in an offline directory only if their broker
-// stops.
-Status Node::Parts::check_offline_directories(const metadata::ClusterImage& image) const {
-    if (runtime::level_of(image) >= controller::first_level_with_directories) return Status();
-    for (const auto& directory : first->partitions->log_directories()) {
-        if (directory->online()) continue;
-        return Error{ErrorCode::kafka_storage_error,
-                     "log directory " + directory->path +
-                         " is offline; to run without it, a broker needs metadata.version 17 "
-                         "(3.7-IV2) or higher"};
-    }
-    return Status();
 }
 
 void Node::Parts::failed(const std::string& why) {
@@ -961,55 +775,8 @@ io::Task<std::string> Node::Parts::render_metrics() {
     if (health && health->hung_part()) co_return sum.render();
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
-    const bool is_incomplete = quorum && !quorum->why_incomplete().empty();
-    sum.gauge("pabal_metadata_incomplete",
-              "1 while this node replaces metadata that it has lost or cannot read.")
-        .set(is_incomplete);
-    if (starting || !telemetry) co_return is_incomplete ? sum.render() : std::string();
-    security.add_metrics(&sum);
-    if (config.is_broker() || controller->active())
-        runtime::NodeTime::add_metrics(time.get(), &sum);
-    const auto image = controller->image();
-    sum.gauge("pabal_topics", "Topics of the cluster.")
-        .set(static_cast<std::int64_t>(image->topic_count()));
-    sum.gauge("pabal_metadata_offset",
-              "Last offset of the metadata log that this broker has applied.")
-        .set(image->offset().value());
-    sum.gauge("pabal_active_controller", "1 on the active controller, 0 on other nodes.")
-        .set(controller->active());
-    add_health_metrics(config, *image, &sum);
-    co_await add_directory_metrics(&sum);
-    co_await links->add_metrics(&sum, metadata::metrics_show_names(config));
-    for (io::ShardId shard = 0; shard < shards.size(); ++shard)
-        co_await first->siblings.call(shard, &BrokerShard::add_metrics, &sum);
-    std::string text = sum.render() + telemetry->render();
-    co_return co_await with_lag_metrics(first, std::move(text));
-}
-
-io::Task<void> Node::Parts::add_directory_metrics(Metrics* metrics) {
-    Gauge& offline =
-        metrics->gauge("pabal_offline_log_directories", "Log directories that have failed.");
-    std::vector<std::string> paths;
-    for (const auto& directory : first->partitions->log_directories()) {
-        if (directory->online()) paths.push_back(directory->path);
-        offline.add(!directory->online());
-    }
-    std::function<void()> measure = [this, &paths, metrics] {
-        for (const std::string& path : paths) {
-            const auto free = ports.disk.free_bytes(path);
-            const auto total = ports.disk.total_bytes(path);
-            if (!free.ok() || !total.ok()) continue;
-            metrics
-                ->gauge("pabal_log_directory_free_bytes", "Free space of the directory's volume.",
-                        {{"directory", path}})
-                .set(static_cast<std::int64_t>(*free));
-            metrics
-                ->gauge("pabal_log_directory_total_bytes", "Size of the directory's volume.",
-                        {{"directory", path}})
-                .set(static_cast<std::int64_t>(*total));
-        }
-    };
-    co_await ports.disk.run(measure);
+    if (starting || !telemetry) co_return render_while_starting(quorum.get(), &sum);
+    co_return co_await render_node_metrics(first, links.get(), time.get(), &sum);
 }
 
 std::string Node::Parts::why_not_ready() const {

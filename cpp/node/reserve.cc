@@ -1,6 +1,7 @@
 #include "node/reserve.h"
 
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 namespace pabal::node {
@@ -58,22 +59,47 @@ private:
 
 }  // namespace
 
-bool keep_reserve(io::Disk& disk, const std::string& directory, Prng random) {
-    const Reserve reserve(&disk, directory, random);
-    if (reserve.leaves_room() && (reserve.is_whole() || reserve.fill())) return true;
-    reserve.remove();
-    return false;
+void keep_reserves(io::Disk& disk, const std::vector<std::string>& directories, Prng random,
+                   const Logger& log) {
+    for (const std::string& directory : directories) {
+        const Reserve reserve(&disk, directory, random);
+        if (reserve.leaves_room() && (reserve.is_whole() || reserve.fill())) continue;
+        reserve.remove();
+        log.warning(
+            "the disk is full and has no reserve: free space before the next restart, but "
+            "do not delete a partition's files",
+            {{"directory", directory}});
+    }
 }
 
-bool release_reserve_if_full(io::Disk& disk, const std::string& directory, Prng random) {
-    const Reserve reserve(&disk, directory, random);
-    if (!reserve.holds_space() || reserve.leaves_room()) return false;
-    reserve.remove();
-    return true;
+io::Task<std::vector<std::string>> release_reserves(io::Ports* ports,
+                                                    std::vector<std::string> directories,
+                                                    const Logger* log) {
+    std::vector<std::string> released;
+    if (directories.empty()) co_return released;
+    const Prng random = ports->random.fork("reserve");
+    const std::function<void()> work = [&] {
+        for (const std::string& directory : directories) {
+            const Reserve reserve(&ports->disk, directory, random);
+            if (!reserve.holds_space() || reserve.leaves_room()) continue;
+            reserve.remove();
+            released.push_back(directory);
+        }
+    };
+    co_await ports->disk.run(work);
+    for (const std::string& directory : released)
+        log->warning("the disk is full, so the stop uses its reserve", {{"directory", directory}});
+    co_return released;
 }
 
-void refill_reserve(io::Disk& disk, const std::string& directory, Prng random) {
-    Reserve(&disk, directory, random).fill();
+io::Task<void> refill_reserves(io::Ports* ports, std::vector<std::string> directories) {
+    if (directories.empty()) co_return;
+    const Prng random = ports->random.fork("reserve");
+    const std::function<void()> work = [&] {
+        for (const std::string& directory : directories)
+            Reserve(&ports->disk, directory, random).fill();
+    };
+    co_await ports->disk.run(work);
 }
 
 }  // namespace pabal::node
