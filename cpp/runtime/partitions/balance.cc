@@ -20,14 +20,22 @@ std::vector<std::uint64_t> totals_of(const std::vector<std::vector<PartitionLoad
 
 }  // namespace
 
-io::ShardId Dealer::next(std::size_t shard_count, std::size_t left_count) {
-    if (left_in_round_ == 0) {
-        run_ = std::clamp<std::size_t>(left_count / shard_count, 1, longest_run);
-        left_in_round_ = left_count < shard_count ? 1 : run_ * shard_count;
+std::vector<io::ShardId> Dealer::deal(std::size_t partition_count, bool may_move) {
+    const std::size_t shard_count = counts_.size();
+    if (may_move && partition_count - partition_count / shard_count <= most_moves) {
+        io::ShardId emptiest = turn_ % shard_count;
+        for (io::ShardId shard = 0; shard < shard_count; ++shard)
+            if (counts_[shard] < counts_[emptiest]) emptiest = shard;
+        counts_[emptiest] += partition_count;
+        return std::vector(partition_count, emptiest);
     }
-    const io::ShardId shard = turn_ % shard_count;
-    if (--left_in_round_ % run_ == 0) ++turn_;
-    return shard;
+    std::vector<io::ShardId> shards;
+    for (std::size_t left = partition_count; left > 0; left = partition_count - shards.size()) {
+        const auto run = std::clamp<std::size_t>(left / shard_count, 1, longest_run);
+        for (std::size_t i = 0; i < std::min(left, shard_count); ++i)
+            shards.insert(shards.end(), run, next_turn());
+    }
+    return shards;
 }
 
 Strain strain_of(const std::vector<std::int64_t>& percents, std::int64_t busy_percent) {

@@ -9,19 +9,22 @@
 
 namespace pabal::runtime {
 
-// Deals partitions out to the shards in turn, and evenly. Neighbouring partitions go to the same
-// shard, because consecutive requests for one shard travel together (broker/append_lane.h).
+// Deals the partitions of one topic after another out to the shards in turn.
 class Dealer {
 public:
-    explicit Dealer(std::size_t turn) : turn_(turn) {}
+    Dealer(std::size_t shard_count, std::size_t turn) : counts_(shard_count), turn_(turn) {}
 
-    // `left_count` partitions of one topic are still to be dealt, including this one.
-    io::ShardId next(std::size_t shard_count, std::size_t left_count);
+    // Returns the shards of a topic's partitions. If they `may_move`, and one call of `relieve` can
+    // spread them, they all begin on the shard that has got the fewest: a single producer costs
+    // least there. Other topics are spread evenly. Neighbouring partitions go to the same shard,
+    // because consecutive requests for one shard travel together (broker/append_lane.h).
+    std::vector<io::ShardId> deal(std::size_t partition_count, bool may_move);
 
 private:
+    io::ShardId next_turn() { return turn_++ % counts_.size(); }
+
+    std::vector<std::size_t> counts_;  // Of the partitions that were kept together, by shard.
     std::size_t turn_;
-    std::size_t run_ = 1;  // The partitions that each shard gets in this round.
-    std::size_t left_in_round_ = 0;
 };
 
 // The work that a partition has caused lately, in bytes.

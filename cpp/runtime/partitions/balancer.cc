@@ -12,6 +12,11 @@ constexpr Duration gathering_pause = Duration::seconds(600);
 
 }  // namespace
 
+bool moves_when_busy(const metadata::BrokerConfig& config) {
+    return config.integer("pabal.shards.balance.interval.ms") > 0 &&
+           config.integer("pabal.shards.balance.busy.percent") > 0;
+}
+
 Balancer::Balancer(Partitions* partitions, const metadata::BrokerConfig& config, Metrics* metrics,
                    const Logger* log)
     : partitions_(partitions),

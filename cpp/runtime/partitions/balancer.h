@@ -16,6 +16,9 @@ namespace pabal::runtime {
 
 class Partitions;
 
+// False if partitions never move, or if every shard always counts as busy.
+bool moves_when_busy(const metadata::BrokerConfig& config);
+
 class Balancer {
 public:
     // Starts at once. All arguments outlive this object.

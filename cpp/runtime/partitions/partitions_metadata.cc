@@ -10,8 +10,10 @@
 #include "metadata/broker_config.h"
 #include "metadata/cordon.h"
 #include "metadata/tiers.h"
+#include "runtime/partitions/balancer.h"
 #include "runtime/partitions/deleted_replicas.h"
 #include "runtime/partitions/directory_moves.h"
+#include "runtime/partitions/internal_topics.h"
 #include "runtime/partitions/log_start_files.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/storage/partition_directory.h"
@@ -96,16 +98,16 @@ void Partitions::place(Update* update) {
         const auto topic = update->image->topic(topic_id);
         if (!topic) continue;
         std::vector<PartitionIndex> added;
-        std::map<BrokerId, std::size_t> left_counts;  // By preferred leader.
         for (const PartitionIndex index : changed.partitions) {
             const auto* image = topic->partition(index);
             if (!image || !has_replica(*image, context_.broker_id) || route({topic_id, index}))
                 continue;
             added.push_back(index);
-            ++left_counts[image->replicas.front()];
         }
-        if (!added.empty())
-            prevent_shared_folders(&storage_.directories, *update->image, topic->name);
+        if (added.empty()) continue;
+        prevent_shared_folders(&storage_.directories, *update->image, topic->name);
+        const bool may_move = moves_when_busy(*config_) && !is_internal_topic(topic->name);
+        const auto shards = placer_.deal(*topic, added, siblings_.count(), may_move);
         for (const PartitionIndex index : added) {
             const TopicPartition id{topic_id, index};
             const auto* image = topic->partition(index);
@@ -115,8 +117,8 @@ void Partitions::place(Update* update) {
             if (!found) found = adopt_future(id, name, *image);
             const auto kept = found ? std::nullopt : deleted_replicas_->claim(id, *update->image);
             if (kept) found = log_directories()[kept->directory].get();
-            Placement& placement = update->placements[id] = placer_.place(
-                name, *image, found, siblings_.count(), left_counts[image->replicas.front()]--);
+            Placement& placement = update->placements[id] =
+                placer_.place(name, *image, found, shards.at(index));
             const LogDirectory& directory = *log_directories()[placement.directory];
             if (metadata::is_tiered(*update->image, topic->name)) {
                 withdraw_tiered(topic->name, id);

@@ -34,9 +34,26 @@ bool Placer::prefer(const NamedPartition& name, std::size_t directory) {
     return true;
 }
 
+std::map<PartitionIndex, io::ShardId> Placer::deal(const metadata::TopicImage& topic,
+                                                   const std::vector<PartitionIndex>& partitions,
+                                                   std::size_t shard_count, bool may_move) {
+    // Each preferred leader has its own turns, so that the leaders are spread like the followers.
+    std::map<BrokerId, std::vector<PartitionIndex>> by_leader;
+    for (const PartitionIndex index : partitions) {
+        const BrokerId leader = topic.partition(index)->replicas.front();
+        dealers_.try_emplace(leader, shard_count, dealers_.size());
+        by_leader[leader].push_back(index);
+    }
+    std::map<PartitionIndex, io::ShardId> shards;
+    for (const auto& [leader, led] : by_leader) {
+        const auto dealt = dealers_.at(leader).deal(led.size(), may_move);
+        for (std::size_t i = 0; i < led.size(); ++i) shards.emplace(led[i], dealt[i]);
+    }
+    return shards;
+}
+
 Placement Placer::place(const NamedPartition& name, const metadata::PartitionImage& image,
-                        const LogDirectory* found, std::size_t shard_count,
-                        std::size_t left_count) {
+                        const LogDirectory* found, io::ShardId shard) {
     std::optional<std::size_t> preferred;
     if (const auto entry = preferred_.extract(name)) preferred = entry.mapped();
     const LogDirectory* directory = found ? found : choose_directory(image, preferred);
@@ -44,9 +61,7 @@ Placement Placer::place(const NamedPartition& name, const metadata::PartitionIma
     Placement placement;
     placement.directory = directory->index;
     placement.misplaced = assigned_directory(image, broker_) != directory->id;
-    // Each preferred leader has its own turns, so that the leaders are spread like the followers.
-    Dealer& dealer = dealers_.try_emplace(image.replicas.front(), dealers_.size()).first->second;
-    placement.shard = dealer.next(shard_count, left_count);
+    placement.shard = shard;
     return placement;
 }
 

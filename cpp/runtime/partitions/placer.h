@@ -44,10 +44,13 @@ public:
           broker_(broker),
           partition_counts_(directories->all().size()) {}
 
-    // `found` is the directory in which the partition lies already, or null. `left_count` counts
-    // the topic's partitions with this preferred leader that come now, from this one on.
+    // Returns the shards for these partitions of a topic; see Dealer for `may_move`.
+    std::map<PartitionIndex, io::ShardId> deal(const metadata::TopicImage& topic,
+                                               const std::vector<PartitionIndex>& partitions,
+                                               std::size_t shard_count, bool may_move);
+    // `found` is the directory in which the partition lies already, or null.
     Placement place(const NamedPartition& name, const metadata::PartitionImage& image,
-                    const LogDirectory* found, std::size_t shard_count, std::size_t left_count);
+                    const LogDirectory* found, io::ShardId shard);
     // Names the directory for a partition that may come later. False if there are too many such.
     bool prefer(const NamedPartition& name, std::size_t directory);
     // These directories get new partitions only if no other one is online (KIP-1066).

@@ -104,6 +104,8 @@ void draw_settings(Prng random, Settings* settings) {
     draw("pabal.shards", 1, 3);
     draw("pabal.shards.turn.bytes", 256, 16384);
     draw("pabal.shards.balance.interval.ms", 50, 500);
+    // Small topics are then spread too, so that more requests cross shards.
+    settings->emplace("pabal.shards.balance.busy.percent", "0");
     draw("pabal.coordinator.cache.bytes", 0, 8192);
 }
 

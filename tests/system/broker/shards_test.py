@@ -39,8 +39,33 @@ def test_an_embedded_broker_has_one_shard_by_default() -> None:
         assert rows(cluster.brokers[0], "pabal_shard_partitions") == [0]
 
 
-def test_partitions_are_spread_over_the_shards() -> None:
-    with pabal.Cluster(config={"pabal.shards": 4}) as cluster:
+def test_a_small_topic_begins_on_one_shard() -> None:
+    with pabal.Cluster(config={"pabal.shards": 2}) as cluster:
+        for count in (6, 1, 1):
+            cluster.create_topic(fresh(), partitions=count)
+        assert rows(cluster.brokers[0], "pabal_shard_partitions") == [6, 2]
+
+
+def test_a_small_topic_spreads_when_its_shard_is_busy() -> None:
+    config = {
+        "pabal.shards": 2,
+        "pabal.shards.balance.interval.ms": 50,
+        "pabal.shards.balance.busy.percent": 1,
+    }
+    with pabal.Cluster(config=config) as cluster, cluster.producer(linger_ms=0) as producer:
+        topic, (broker,) = cluster.create_topic(fresh(), partitions=4), cluster.brokers
+
+        def has_spread() -> bool:
+            for partition in list(range(4)) * 100:
+                producer.send(topic.name, b"x", partition=partition).result()
+            return 0 not in rows(broker, "pabal_shard_partitions")
+
+        eventually(has_spread)
+
+
+def test_partitions_that_cannot_move_are_spread_over_the_shards() -> None:
+    config = {"pabal.shards": 4, "pabal.shards.balance.interval.ms": 0}
+    with pabal.Cluster(config=config) as cluster:
         for count in (6, 1, 1):
             cluster.create_topic(fresh(), partitions=count)
         assert rows(cluster.brokers[0], "pabal_shard_partitions") == [2, 2, 2, 2]
@@ -54,13 +79,13 @@ def test_a_light_load_gathers_on_one_shard() -> None:
         "pabal.shards.balance.busy.percent": 100,
     }
     with pabal.Cluster(config=config) as cluster, cluster.producer(linger_ms=1) as producer:
-        topic, (broker,) = cluster.create_topic(fresh(), partitions=4), cluster.brokers
-        assert rows(broker, "pabal_shard_partitions") == [2, 2]
+        topic, (broker,) = cluster.create_topic(fresh(), partitions=18), cluster.brokers
+        assert rows(broker, "pabal_shard_partitions") == [9, 9]
 
         def has_gathered() -> bool:
-            for partition in list(range(4)) * 10:
+            for partition in list(range(2, 6)) * 10:
                 producer.send(topic.name, b"x", partition=partition).result()
-            return sorted(rows(broker, "pabal_shard_partitions")) == [0, 4]
+            return sorted(rows(broker, "pabal_shard_partitions")) == [7, 11]
 
         eventually(has_gathered)
 

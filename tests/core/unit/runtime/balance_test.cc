@@ -57,18 +57,24 @@ TEST(Balance, partitions_of_coordinators_stay) {
 }
 
 TEST(Balance, neighbours_share_a_shard_and_no_shard_gets_two_more_than_another) {
-    Dealer six(0);
-    std::vector<io::ShardId> shards;
-    for (std::size_t left = 6; left > 0; --left) shards.push_back(six.next(2, left));
-    EXPECT_EQ(shards, (std::vector<io::ShardId>{0, 0, 0, 1, 1, 1}));
+    EXPECT_EQ(Dealer(2, 0).deal(6, false), (std::vector<io::ShardId>{0, 0, 0, 1, 1, 1}));
     for (std::size_t shard_count = 1; shard_count < 9; ++shard_count) {
-        Dealer dealer(1);
+        Dealer dealer(shard_count, 1);
         std::vector<int> counts(shard_count);
         for (std::size_t topic_size = 1; topic_size < 100; ++topic_size) {
-            for (auto left = topic_size; left > 0; --left) ++counts[dealer.next(shard_count, left)];
+            for (const io::ShardId shard : dealer.deal(topic_size, false)) ++counts[shard];
             ASSERT_LE(std::ranges::max(counts) - std::ranges::min(counts), 1);
         }
     }
+}
+
+TEST(Balance, a_topic_that_one_step_can_spread_begins_on_the_emptiest_shard) {
+    using Shards = std::vector<io::ShardId>;
+    Dealer dealer(2, 0);
+    EXPECT_EQ(dealer.deal(16, true), Shards(16, 0));
+    EXPECT_EQ(dealer.deal(6, true), Shards(6, 1));
+    EXPECT_EQ(dealer.deal(1, true), Shards(1, 1));
+    EXPECT_EQ(std::ranges::count(dealer.deal(18, true), 0), 9);
 }
 
 TEST(Balance, a_load_is_light_only_well_below_that_of_a_busy_shard) {
