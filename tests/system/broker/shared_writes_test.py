@@ -20,7 +20,7 @@ VALUE_BYTES = 4200
 
 @pytest.fixture(scope="module", params=[1, 2], ids=["one shard", "two shards"])
 def cluster(request):
-    config = {"pabal.shards": request.param}
+    config = {"pabal.shards": request.param, "pabal.shards.balance.interval.ms": 0}
     with pabal.Cluster(isolation="process", config=config) as started:
         yield started
 

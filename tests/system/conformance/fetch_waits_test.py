@@ -41,7 +41,8 @@ def port_of(cluster: pabal.Cluster) -> int:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[pabal.Cluster]:
-    with pabal.Cluster(config={**SMALL_BROKER, "pabal.shards": 2}) as running:
+    spread = {"pabal.shards": 2, "pabal.shards.balance.interval.ms": 0}
+    with pabal.Cluster(config=SMALL_BROKER | spread) as running:
         yield running
 
 

@@ -17,6 +17,7 @@ CONFIG = {
     "group.share.max.size": 10,
     "group.share.max.share.sessions": 10,
     "pabal.shards": 2,
+    "pabal.shards.balance.interval.ms": 0,
 }
 FOR_EVER = {"max_wait": 3_600_000}
 

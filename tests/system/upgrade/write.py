@@ -29,6 +29,7 @@ SMALL = {
     "pabal.journal.bytes": 65_536,
     "pabal.coordinator.cache.bytes": 0,  # Groups and transactions are in the store.
     "pabal.shards": 2,
+    "pabal.shards.balance.interval.ms": 0,
     "transaction.state.log.num.partitions": 2,
 }
 

@@ -13,7 +13,8 @@ def isolation(request):
 @pytest.fixture
 def cluster():
     """One broker with two shards, and the topics orders and bills of two partitions."""
-    with pabal.Cluster(config={"pabal.shards": 2}) as running:
+    spread = {"pabal.shards": 2, "pabal.shards.balance.interval.ms": 0}
+    with pabal.Cluster(config=spread) as running:
         for name in ("orders", "bills"):
             running.create_topic(name, 2)
         yield running
