@@ -21,6 +21,12 @@ inline pybind11::object owned(PyObject* result) {
     return pybind11::reinterpret_steal<pybind11::object>(result);
 }
 
+inline void set_item(pybind11::handle dict, pybind11::handle key, pybind11::handle value) {
+    if (PyDict_SetItem(dict.ptr(), key.ptr(), value.ptr()) != 0) {
+        throw pybind11::error_already_set();
+    }
+}
+
 // Runs the body of such a function, and turns its exceptions into Python's, as pybind11 would.
 template <class Body>
 PyObject* guarded(Body body) {

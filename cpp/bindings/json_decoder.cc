@@ -112,9 +112,7 @@ private:
             const py::object name = shared_name(*text);
             const py::object member = value(depth);
             if (!member) return {};
-            if (PyDict_SetItem(dict.ptr(), name.ptr(), member.ptr()) != 0) {
-                throw py::error_already_set();
-            }
+            set_item(dict, name, member);
         } while (cursor_.skip(','));
         return cursor_.skip('}') ? std::move(dict) : py::object();
     }

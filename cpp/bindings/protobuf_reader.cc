@@ -54,10 +54,12 @@ ProtobufReader::ProtobufReader(py::handle root, const py::list& messages, bool l
     for (const py::handle fields : messages) {
         columns::ProtobufMessage& message = schema_.messages.emplace_back();
         names_.emplace_back();
+        blank_rows_.emplace_back();
         for (const py::handle field : fields) {
             message.places[field.attr("number").cast<std::uint64_t>()] = message.fields.size();
             message.fields.push_back(protobuf_field_from(field));
             names_.back().emplace_back(field.attr("name"));
+            set_item(blank_rows_.back(), names_.back().back(), py::none());
         }
     }
 }
@@ -113,9 +115,10 @@ py::object ProtobufReader::of_item(const Field& field, const Value& value) const
         case message:
         case entry: {
             const auto& fields = schema_.messages[field.message].fields;
-            py::dict row;
+            const auto& names = names_[field.message];
+            py::object row = owned(PyDict_Copy(blank_rows_[field.message].ptr()));
             for (std::size_t place = 0; place < fields.size(); ++place)
-                row[names_[field.message][place]] = of_field(fields[place], value.field(place));
+                set_item(row, names[place], of_field(fields[place], value.field(place)));
             return row;
         }
         default: return is_unsigned(field.kind) ? py::int_(value.bits) : py::int_(integer);

@@ -32,6 +32,7 @@ private:
 
     columns::ProtobufSchema schema_;
     std::vector<std::vector<pybind11::object>> names_;  // Of each message's fields.
+    std::vector<pybind11::dict> blank_rows_;  // For each message. A copy needs no resizing.
     bool lists_entries_;
 };
 

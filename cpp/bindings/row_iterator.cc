@@ -1,12 +1,13 @@
 // `_core.RowIterator` yields a pabal.tables.Row for each record in some lists of records. It
-// decodes JSON objects, arrays, plain text and known types of Protobuf itself. For any other record
-// it calls `RowDecoder.row`, which defines what a row is, and may skip the record or raise an
-// error.
+// decodes JSON objects, arrays, plain text and known schemas of Avro and Protobuf itself. For any
+// other record it calls `RowDecoder.row`, which defines what a row is, and may skip the record or
+// raise an error.
 #include <pybind11/stl.h>
 #include <structmember.h>
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "bindings/avro_objects.h"
 #include "bindings/bind.h"
 #include "bindings/direct_calls.h"
 #include "bindings/json_decoder.h"
@@ -27,8 +29,6 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-constexpr std::array row_attributes{"topic", "partition", "offset",  "timestamp", "key",
-                                    "value", "headers",   "_source", "_read_key"};
 // A name, and a value; nothing stands for any value.
 using HeaderPattern = std::pair<std::string, std::optional<std::string>>;
 
@@ -36,12 +36,79 @@ std::string_view view_of(const std::uint8_t* data, std::int32_t size) {
     return {reinterpret_cast<const char*>(data), static_cast<std::size_t>(std::max(size, 0))};
 }
 
-py::object allocated(const py::type& type) {
-    auto* native = reinterpret_cast<PyTypeObject*>(type.ptr());
-    auto object = py::reinterpret_steal<py::object>(native->tp_alloc(native, 0));
-    if (!object) throw py::error_already_set();
-    return object;
+// Makes objects of a class with `__slots__`, without running any of its Python code.
+template <std::size_t Count>
+class SlottedClass {
+public:
+    SlottedClass(py::type type, const std::array<const char*, Count>& names)
+        : type_(std::move(type)) {
+        for (std::size_t index = 0; index < Count; ++index) {
+            const py::object slot = type_.attr(names[index]);
+            if (Py_TYPE(slot.ptr()) != &PyMemberDescr_Type) throw py::type_error("expected slots");
+            offsets_[index] = reinterpret_cast<PyMemberDescrObject*>(slot.ptr())->d_member->offset;
+        }
+    }
+
+    // The values are in the order of the names. A null leaves its attribute unset.
+    py::object make(std::array<py::object, Count> values) const {
+        auto* const type = reinterpret_cast<PyTypeObject*>(type_.ptr());
+        py::object object = owned(type->tp_alloc(type, 0));
+        for (std::size_t index = 0; index < Count; ++index) {
+            char* const slot = reinterpret_cast<char*>(object.ptr()) + offsets_[index];
+            *reinterpret_cast<PyObject**>(slot) = values[index].release().ptr();
+        }
+        return object;
+    }
+
+private:
+    py::type type_;
+    std::array<Py_ssize_t, Count> offsets_{};
+};
+
+py::object nullable_bytes(const std::uint8_t* data, std::int32_t size) {
+    return size < 0 ? py::object(py::none()) : py::bytes(view_of(data, size));
 }
+
+// Decodes the keys or the values whose schemas Python has met.
+class KnownSchemas {
+public:
+    // The dicts have the reader for each prefix, and may grow.
+    KnownSchemas(py::dict avro, py::dict protobuf)
+        : avro_(std::move(avro)), protobuf_(std::move(protobuf)) {}
+
+    // Returns null if the schema is unknown, or the data is invalid. Python reports the reason.
+    py::object object(std::string_view bytes) {
+        const bool is_known = (read_ && bytes.starts_with(prefix_)) || find_reader(bytes);
+        return is_known ? read_(bytes.substr(prefix_.size())) : py::object();
+    }
+
+private:
+    bool find_reader(std::string_view bytes) {
+        constexpr std::size_t id_bytes = 5;
+        if (const py::bytes id(bytes.substr(0, id_bytes)); avro_.contains(id)) {
+            read_ = std::bind_front(&AvroObjects::object,
+                                    avro_[id].cast<std::shared_ptr<AvroObjects>>());
+            prefix_ = id;
+            return true;
+        }
+        if (bytes.size() <= id_bytes) return false;
+        // After the id comes the number of indexes in zigzag encoding. Most take one byte.
+        const std::size_t index_count = static_cast<std::uint8_t>(bytes[id_bytes]) / 2;
+        const py::bytes prefix(bytes.substr(0, id_bytes + 1 + index_count));
+        if (!protobuf_.contains(prefix)) return false;
+        read_ = [reader = protobuf_[prefix].cast<std::shared_ptr<ProtobufReader>>()](auto data) {
+            std::string error;
+            return reader->object(data, &error);
+        };
+        prefix_ = prefix;
+        return true;
+    }
+
+    py::dict avro_;
+    py::dict protobuf_;
+    std::string prefix_;  // Of the last known data, which `read_` is for.
+    std::function<py::object(std::string_view)> read_;
+};
 
 // Returns null unless the bytes are UTF-8 without a zero, and cannot begin with the id of a schema.
 py::object plain_text(std::string_view bytes) {
@@ -54,26 +121,24 @@ py::object plain_text(std::string_view bytes) {
 class RowIterator {
 public:
     RowIterator(const py::iterable& lists, py::object row_of, bool has_shortcut,
-                bool has_plain_values, py::dict protobuf, py::object keep, py::object source,
-                py::type row_class, py::type headers_class, py::type number_class,
-                std::vector<HeaderPattern> unusual)
+                bool has_plain_values, const py::dict& avro, const py::dict& protobuf,
+                py::object decoder, py::object source, py::type row_class, py::type headers_class,
+                py::type original_class, py::type number_class, std::vector<HeaderPattern> unusual)
         : lists_(py::iter(lists)),
           row_of_(std::move(row_of)),
           has_shortcut_(has_shortcut),
           has_plain_values_(has_plain_values),
-          protobuf_(std::move(protobuf)),
-          keep_(std::move(keep)),
+          key_schemas_(avro, protobuf),
+          value_schemas_(avro, protobuf),
+          decoder_(std::move(decoder)),
           source_(std::move(source)),
-          row_class_(std::move(row_class)),
-          headers_class_(std::move(headers_class)),
+          row_class_(std::move(row_class),
+                     {"topic", "partition", "offset", "timestamp", "key", "value", "headers",
+                      "_source", "_read_key", "_original"}),
+          headers_class_(std::move(headers_class), {"_original"}),
+          original_class_(std::move(original_class), {"key", "value", "headers", "decoder"}),
           number_class_(std::move(number_class)),
-          unusual_(std::move(unusual)) {
-        for (std::size_t index = 0; index < slots_.size(); ++index) {
-            const py::object slot = row_class_.attr(row_attributes[index]);
-            if (Py_TYPE(slot.ptr()) != &PyMemberDescr_Type) throw py::type_error("expected slots");
-            slots_[index] = reinterpret_cast<PyMemberDescrObject*>(slot.ptr())->d_member->offset;
-        }
-    }
+          unusual_(std::move(unusual)) {}
 
     // Returns null after the last row.
     py::object next() {
@@ -117,53 +182,38 @@ private:
         if (!read_headers(parts)) return {};
         const std::string_view key_bytes = view_of(parts.key, parts.key_size);
         const std::string_view value_bytes = view_of(parts.value, parts.value_size);
-        py::object key = parts.key_size < 0 ? py::none() : plain_text(key_bytes);
+        py::object key = parts.key_size < 0 ? py::none() : key_of(key_bytes);
         if (!key) return {};
         py::object value = parts.value_size < 0 ? py::none() : value_of(value_bytes);
         if (!value) return {};
         if (parts.timestamp != timestamp_) timestamp_object_ = py::int_(parts.timestamp);
         timestamp_ = parts.timestamp;
-        py::object headers = allocated(headers_class_);
+        const bool has_schema = key_bytes.starts_with('\0') || value_bytes.starts_with('\0');
+        py::object original = has_schema ? original_of(parts) : py::object();
+        py::object headers = headers_class_.make({original});
         if (PyList_SetSlice(headers.ptr(), 0, 0, headers_.ptr()) != 0) {
             throw py::error_already_set();
         }
-        std::array<py::object, row_attributes.size()> attributes{
-            topic_,
-            py::int_(slice_.batch->partition.value()),
-            py::int_(parts.offset),
-            timestamp_object_,
-            key,
-            std::move(value),
-            std::move(headers),
-            source_,
-            key};
-        py::object row = allocated(row_class_);
-        for (std::size_t index = 0; index < slots_.size(); ++index) {
-            char* const slot = reinterpret_cast<char*>(row.ptr()) + slots_[index];
-            *reinterpret_cast<PyObject**>(slot) = attributes[index].release().ptr();
-        }
-        if (value_bytes.starts_with('\0')) {
-            keep_(row, parts.key_size < 0 ? py::object(py::none()) : py::bytes(key_bytes),
-                  py::bytes(value_bytes));
-        }
-        return row;
+        return row_class_.make({topic_, py::int_(slice_.batch->partition.value()),
+                                py::int_(parts.offset), timestamp_object_, key, std::move(value),
+                                std::move(headers), source_, key, std::move(original)});
     }
 
-    py::object message_of(std::string_view bytes) {
-        if (!reader_ || !bytes.starts_with(prefix_)) {
-            if (bytes.size() < 6 || protobuf_.empty()) return {};
-            // After the id comes the number of indexes in zigzag encoding. Most take one byte.
-            const py::bytes prefix(bytes.substr(0, 6 + (static_cast<std::uint8_t>(bytes[5]) / 2)));
-            if (!protobuf_.contains(prefix)) return {};
-            reader_ = protobuf_[prefix].cast<std::shared_ptr<ProtobufReader>>();
-            prefix_ = prefix;
-        }
-        std::string error;  // Python reports it.
-        return reader_->object(bytes.substr(prefix_.size()), &error);
+    py::object original_of(const client::RecordParts& parts) const {
+        py::object original = original_class_.make(
+            {nullable_bytes(parts.key, parts.key_size),
+             nullable_bytes(parts.value, parts.value_size),
+             headers_.empty() ? py::object(py::tuple()) : py::object(headers_), decoder_});
+        PyObject_GC_UnTrack(original.ptr());  // None of its objects can refer back to it.
+        return original;
+    }
+
+    py::object key_of(std::string_view bytes) {
+        return bytes.starts_with('\0') ? key_schemas_.object(bytes) : plain_text(bytes);
     }
 
     py::object value_of(std::string_view bytes) {
-        if (bytes.starts_with('\0')) return message_of(bytes);
+        if (bytes.starts_with('\0')) return value_schemas_.object(bytes);
         if (!has_plain_values_) return {};
         // Numbers, truth values, white space and the byte order mark.
         constexpr std::string_view other_json_starts = "-0123456789tf \t\r\n\xEF";
@@ -191,8 +241,7 @@ private:
                     return header.first == name && (!header.second || header.second == value);
                 });
             if (!are_usual) return;
-            headers.append(
-                py::make_tuple(text, value_size < 0 ? py::object(py::none()) : py::bytes(value)));
+            headers.append(py::make_tuple(text, nullable_bytes(value_data, value_size)));
         };
         client::for_each_header(parts, cursor_->at(), add);
         headers_ = std::move(headers);
@@ -206,14 +255,15 @@ private:
     py::object row_of_;
     bool has_shortcut_;
     bool has_plain_values_;  // False if every value must have a schema.
-    py::dict protobuf_;      // The reader for each prefix. `row_of_` adds those that it meets.
-    py::object keep_;        // Gets each row that has a schema, with its key and value as bytes.
-    py::object source_;      // What a copy needs to know of the rows' topic.
-    py::type row_class_;
-    py::type headers_class_;
+    KnownSchemas key_schemas_;
+    KnownSchemas value_schemas_;
+    py::object decoder_;  // For the original of each row that has a schema.
+    py::object source_;   // What a copy needs to know of the rows' topic.
+    SlottedClass<10> row_class_;
+    SlottedClass<1> headers_class_;
+    SlottedClass<4> original_class_;
     py::type number_class_;
     std::vector<HeaderPattern> unusual_;
-    std::array<Py_ssize_t, row_attributes.size()> slots_{};  // Their offsets in a row.
 
     RecordList list_;
     std::size_t next_slice_ = 0;
@@ -230,8 +280,6 @@ private:
     std::string header_bytes_;
     py::list headers_;
     bool are_headers_usual_ = true;
-    std::string prefix_;
-    std::shared_ptr<ProtobufReader> reader_;
 };
 
 // pybind11's dispatch of `__next__` would take a fifth of the time of a row.
@@ -292,12 +340,13 @@ void bind_row_iterator(py::module_& module) {
         type->ht_type.tp_iternext = next_row;
     });
     py::class_<RowIterator>(module, "RowIterator", iterating)
-        .def(py::init<const py::iterable&, py::object, bool, bool, py::dict, py::object, py::object,
-                      py::type, py::type, py::type, std::vector<HeaderPattern>>(),
+        .def(py::init<const py::iterable&, py::object, bool, bool, const py::dict&, const py::dict&,
+                      py::object, py::object, py::type, py::type, py::type, py::type,
+                      std::vector<HeaderPattern>>(),
              py::arg("lists"), py::arg("row_of"), py::arg("has_shortcut"),
-             py::arg("has_plain_values"), py::arg("protobuf"), py::arg("keep"), py::arg("source"),
-             py::arg("row_class"), py::arg("headers_class"), py::arg("number_class"),
-             py::arg("unusual_headers"))
+             py::arg("has_plain_values"), py::arg("avro"), py::arg("protobuf"), py::arg("decoder"),
+             py::arg("source"), py::arg("row_class"), py::arg("headers_class"),
+             py::arg("original_class"), py::arg("number_class"), py::arg("unusual_headers"))
         .def_property_readonly("positions", &RowIterator::positions)
         .def_property_readonly("has_ended", &RowIterator::has_ended);
 }

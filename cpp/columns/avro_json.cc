@@ -4,11 +4,10 @@
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <cstring>
 #include <utility>
 
 #include "base/base64.h"
-#include "base/varint.h"
+#include "columns/avro_cursor.h"
 #include "columns/json_syntax.h"
 #include "columns/numbers.h"
 #include "columns/timestamps.h"
@@ -17,19 +16,19 @@
 namespace pabal::columns {
 namespace {
 
-// Reads one value. After the first error, it reads only zeros, and enters no further node.
-class AvroValue {
+// Reads one value. After the first error, it enters no further node.
+class AvroValue : AvroCursor {
 public:
     AvroValue(const std::vector<AvroNode>* nodes, std::string_view value, std::string* json)
-        : nodes_(nodes),
-          rest_(value),
+        : AvroCursor(value),
+          nodes_(nodes),
           json_(json),
           most_bytes_(std::max(json->size() + 4096, shared_bytes) + (value.size() * 256)) {}
 
     std::string convert() {
         put_node(0, 0);
-        if (!rest_.empty()) fail("the value is followed by more bytes");
-        return std::move(error_);
+        expect_end();
+        return error();
     }
 
 private:
@@ -40,38 +39,6 @@ private:
     static constexpr std::size_t most_unscaled_bytes = 1 << 16;
     static constexpr std::int64_t largest_scale = 16'383;
     static constexpr std::int64_t billion = 1'000'000'000;
-
-    void fail(std::string_view reason) {
-        if (error_.empty()) error_ = reason;
-        rest_ = {};
-    }
-
-    std::int64_t take_number() {
-        const auto* at = reinterpret_cast<const std::uint8_t*>(rest_.data());
-        std::int64_t number = 0;
-        if (const std::uint8_t* end = read_varlong(at, at + rest_.size(), number)) {
-            rest_.remove_prefix(static_cast<std::size_t>(end - at));
-        } else {
-            fail("a number is truncated or too long");
-        }
-        return number;
-    }
-
-    std::string_view take_bytes(std::int64_t fixed_size = -1) {
-        const auto size = static_cast<std::size_t>(fixed_size < 0 ? take_number() : fixed_size);
-        if (size > rest_.size()) fail("the value is truncated");
-        const std::string_view bytes = rest_.substr(0, size);
-        rest_.remove_prefix(bytes.size());
-        return bytes;
-    }
-
-    template <class T>
-    T take() {
-        T value{};
-        if (const auto bytes = take_bytes(sizeof value); !bytes.empty())
-            std::memcpy(&value, bytes.data(), bytes.size());
-        return value;
-    }
 
     void put(char c) { json_->push_back(c); }
     void put(std::string_view text) { json_->append(text); }
@@ -87,7 +54,7 @@ private:
         // Values without bytes, such as nulls in an array, could fill any memory.
         if (json_->size() > most_bytes_) fail("the value is too large as JSON");
         if (level > most_levels) fail("the value is nested too deeply");
-        if (!error_.empty()) return;
+        if (has_failed()) return;
         switch (const AvroNode& node = (*nodes_)[index]; node.kind) {
             case AvroKind::null: put("null"); break;
             case AvroKind::boolean: put(take<char>() != 0 ? "true" : "false"); break;
@@ -167,19 +134,16 @@ private:
         const bool has_entries = node.kind == AvroKind::entries;
         put(node.kind == AvroKind::map ? '{' : '[');
         bool is_first = true;
-        while (std::int64_t count = take_number()) {
-            if (count < 0) take_number();  // The size of the block follows a negated count.
-            for (; count != 0 && error_.empty(); count += count < 0 ? 1 : -1) {
-                if (!std::exchange(is_first, false)) put(',');
-                if (has_entries) put(R"({"key":)");
-                if (node.kind != AvroKind::array) {
-                    put_text();
-                    put(has_entries ? R"(,"value":)" : ":");
-                }
-                put_node(node.children[0], level + 1);
-                if (has_entries) put('}');
+        take_items([&] {
+            if (!std::exchange(is_first, false)) put(',');
+            if (has_entries) put(R"({"key":)");
+            if (node.kind != AvroKind::array) {
+                put_text();
+                put(has_entries ? R"(,"value":)" : ":");
             }
-        }
+            put_node(node.children[0], level + 1);
+            if (has_entries) put('}');
+        });
         put(node.kind == AvroKind::map ? '}' : ']');
     }
 
@@ -243,11 +207,11 @@ private:
     }
 
     void put_big_decimal() {
-        const std::string_view content = take_bytes();
-        const std::string_view after = std::exchange(rest_, content);
-        const std::string_view unscaled = take_bytes();
-        put_decimal(unscaled, take_number());
-        if (error_.empty()) rest_ = after;
+        AvroCursor content(take_bytes());
+        const std::string_view unscaled = content.take_bytes();
+        const std::int64_t scale = content.take_number();
+        if (content.has_failed()) fail(content.error());
+        put_decimal(unscaled, scale);
     }
 
     void put_uuid() {
@@ -304,10 +268,8 @@ private:
     }
 
     const std::vector<AvroNode>* nodes_;
-    std::string_view rest_;
     std::string* json_;
     std::size_t most_bytes_;
-    std::string error_;
     std::vector<std::int64_t> limbs_;  // Nine digits of a decimal each, the lowest first.
     std::array<char, max_time_bytes> scratch_{};
 };

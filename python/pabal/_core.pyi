@@ -41,6 +41,10 @@ class AvroJson:
     def of_value(self, value: bytes, /) -> bytes: ...
     def of_array(self, values: object, id_bytes: int, /) -> tuple[bytes, bytes, dict[int, str]]: ...
 
+class AvroObjects:
+    def __init__(self, nodes: list[Any], logical_readers: dict[str, Any], /) -> None: ...
+    def of_value(self, value: bytes, /) -> Any: ...
+
 class ProtobufReader:
     def __init__(self, root: Any, messages: list[Any], lists_entries: bool, /) -> None: ...
     def of_value(self, value: bytes, /) -> Any: ...
@@ -844,11 +848,13 @@ class RowIterator:
         row_of: Callable[[Record], object],
         has_shortcut: bool,
         has_plain_values: bool,
+        avro: dict[bytes, AvroObjects],
         protobuf: dict[bytes, ProtobufReader],
-        keep: Callable[[Any, bytes | None, bytes], None],
+        decoder: object,
         source: object,
         row_class: type,
         headers_class: type,
+        original_class: type,
         number_class: type,
         unusual_headers: list[tuple[str, bytes | None]],
     ) -> None: ...

@@ -21,6 +21,7 @@ from pabal._rows.layout import layout_of
 from pabal.registry import _client as registry_client
 from pabal.registry._client import RegistryClient, RegistryError
 from pabal.registry._schemas.avro_bytes import as_plain_avro
+from pabal.registry._schemas.avro_objects import ParsedAvro
 from pabal.registry._schemas.schema_ids import Field as Side
 from pabal.registry._schemas.schema_ids import registry_of
 from pabal.registry._schemas.serializers import AvroExtension
@@ -37,6 +38,11 @@ class Reading:
     json: _core.AvroJson
     connect_schema: dict[str, Any] | None = None  # Of Debezium, which has its own logical types.
     payload_schema: Any = None  # For fastavro, with the underlying values of those types.
+
+    @functools.cached_property
+    def payload(self) -> ParsedAvro:
+        """The reader of `payload_schema`."""
+        return ParsedAvro(self.payload_schema)
 
     @functools.cached_property
     def names(self) -> dict[str, str]:
@@ -89,16 +95,16 @@ class AvroReader(AvroExtension):
         return self.prepare(schema.text, registry.imports(schema.references))
 
     def prepare(self, schema: Any, imports: Mapping[str, str]) -> Reading:
-        plan = AvroPlan(parsed := super().prepare(schema, imports))
+        plan = AvroPlan(parsed := super().prepare(schema, imports).schema)
         if '"io.debezium.' not in schema:
             return Reading(parsed, plan.type, plan.json)
         avro = json.loads(schema, object_hook=_as_in_payload)
-        payload = super().prepare(avro, imports)
+        payload = super().prepare(avro, imports).schema
         return Reading(parsed, plan.type, plan.json, from_avro(avro, {}), payload)
 
     def decode(self, written: Reading, data: bytes) -> tuple[Any, Reading]:
         if written.connect_schema:
-            return super().decode(written.payload_schema, data), written
+            return super().decode(written.payload, data), written
         plain = as_plain_avro(written.schema, data, self._have_length)
         return from_json(written.json.of_value(plain)), written
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable, Sequence
-from functools import lru_cache
+from collections.abc import Sequence
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
@@ -12,8 +12,9 @@ from pabal._rows.json_values import from_json, to_json
 from pabal._rows.protobuf_types import message_fields, message_reader
 
 if TYPE_CHECKING:  # It is slow to import, and `framed` does not need it.
-    from pabal._core import ProtobufReader
+    from pabal._core import AvroObjects, ProtobufReader
     from pabal.registry._client import RegistryClient
+    from pabal.registry._schemas.serializers import AvroExtension, ProtobufDeserializer
 
 Part = Literal["key", "value"]
 
@@ -98,8 +99,8 @@ class Decoder:
         self._types: dict[int | uuid.UUID, str] = {}
         self._unknown: dict[int | uuid.UUID, str] = {}
         self._outage = ""
-        self._readers: dict[str, Callable[[bytes], Any]] = {}
         # For the types that `deserialize` has met, by the id and the indexes before their data.
+        self.avro: dict[bytes, AvroObjects] = {}
         self.protobuf: dict[bytes, ProtobufReader] = {}
 
     def decode(self, record: Encoded, part: Part) -> Decoded | None:
@@ -131,12 +132,15 @@ class Decoder:
         """Return the object for a result of `framed`. The errors of the registry pass through."""
         if (kind := self.type_of(schema_id)) == "JSON":
             return from_json(data[prefix_bytes:])
-        if kind not in self._readers:
-            self._readers[kind] = self._reader(kind)
-        value = self._readers[kind](data)
-        if kind == "PROTOBUF":
-            indexes, reader = _indexes_and_reader(value.DESCRIPTOR)
-            self.protobuf[data[:prefix_bytes] + indexes] = reader
+        prefix = data[:prefix_bytes]
+        if kind == "AVRO":
+            value = self._avro(data)
+            if prefix not in self.avro and (objects := self._avro.objects_after(prefix)):
+                self.avro[prefix] = objects
+            return value
+        value = self._protobuf(data)
+        indexes, reader = _indexes_and_reader(value.DESCRIPTOR)
+        self.protobuf[prefix + indexes] = reader
         return value
 
     def known_fields(self, record: Encoded, part: Part) -> object:
@@ -161,11 +165,16 @@ class Decoder:
             self._types[schema_id] = self.registry.schema(schema_id).schema_type
         return self._types[schema_id]
 
-    def _reader(self, kind: str) -> Callable[[bytes], object]:
-        from pabal.registry._schemas.serializers import AvroExtension, ProtobufDeserializer
+    @cached_property
+    def _avro(self) -> AvroExtension:
+        from pabal.registry._schemas.serializers import AvroExtension
 
-        if kind == "AVRO":
-            return AvroExtension(registry=self.registry, subject=self._subject)
+        return AvroExtension(registry=self.registry, subject=self._subject)
+
+    @cached_property
+    def _protobuf(self) -> ProtobufDeserializer:
+        from pabal.registry._schemas.serializers import ProtobufDeserializer
+
         return ProtobufDeserializer(registry=self.registry)
 
 

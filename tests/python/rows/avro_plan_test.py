@@ -18,7 +18,7 @@ from pabal._rows.json_values import to_json
 from support.seed import SEED
 
 
-def logical(kind: str, name: str, **more: object) -> dict[str, object]:
+def logical(kind: str, name: str, /, **more: object) -> dict[str, object]:
     return {"type": kind, "logicalType": name, **more}
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import io
 import json
 from collections.abc import Mapping
 from copy import copy
@@ -12,8 +11,8 @@ from typing import Any
 
 from pabal._base.arguments import flag
 from pabal._base.libraries import library
-from pabal._base.plurals import counted
 from pabal._client.serializing.serializers import json_deserializer, json_serializer
+from pabal._core import AvroObjects
 from pabal._protocol.record_codec import Cursor, Malformed
 from pabal.registry._client import (
     References,
@@ -24,6 +23,7 @@ from pabal.registry._client import (
 )
 from pabal.registry._schemas.avro_aliases import Aliases
 from pabal.registry._schemas.avro_bytes import as_plain_avro, is_bytes, varint, without_length
+from pabal.registry._schemas.avro_objects import ParsedAvro
 from pabal.registry._schemas.avro_values import AvroWriter, inlined
 from pabal.registry._schemas.schema_ids import SchemaDeserializer, Schemas, SchemaSerializer
 from pabal.registry._schemas.schema_imports import (
@@ -140,20 +140,17 @@ class AvroDeserializer(SchemaDeserializer):
         self._have_length = _have_length(bytes_have_length, self._registry)
         if schema is None and not self._has_ids:
             raise TypeError("AvroDeserializer() needs schema, schemas or registry")
-        self._avro = library("fastavro", "fastavro")
+        library("fastavro", "fastavro")
         self._schema = None if schema is None else _parsed_avro(schema, {})
+        self._own = ParsedAvro(self._schema)
 
     def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
-        return _parsed_avro(schema, imports)
+        return ParsedAvro(_parsed_avro(schema, imports))
 
     def _decode(self, written: Any, data: bytes) -> Any:
-        writer, reader = (self._schema, None) if written is None else (written, self._schema)
-        source = io.BytesIO(data := as_plain_avro(written, data, self._have_length))
-        value = self._avro.schemaless_reader(source, writer, reader)
-        if source.tell() != len(data):
-            rest = counted(len(data) - source.tell(), "byte")
-            raise ValueError(f"the value is followed by {rest}")
-        return value
+        if written is None:
+            return self._own.read(data)
+        return written.read(as_plain_avro(written.schema, data, self._have_length), self._schema)
 
 
 class AvroExtension(AvroDeserializer):
@@ -177,6 +174,11 @@ class AvroExtension(AvroDeserializer):
     def decode(self, written: Any, data: bytes) -> Any:
         """Return the object in ``data``."""
         return super()._decode(written, data)
+
+    def objects_after(self, prefix: bytes) -> AvroObjects | None:
+        """Return the core's reader for what follows a known id; None if that is no plain Avro."""
+        written: ParsedAvro = self._known[prefix[1:]]
+        return None if is_bytes(written.schema) else written.objects
 
     def _prepare(self, schema: Any, imports: Mapping[str, str]) -> Any:
         return self.prepare(schema, imports)

@@ -150,7 +150,7 @@ class RowDecoder:
         return filter(None, map(self.row, records))
 
     def rows_in(self, lists: Iterable[RecordList]) -> RowIterator:
-        """Like `rows`. The core decodes JSON, text and Protobuf, and calls `row` for the others."""
+        """Like `rows`. The core decodes JSON, text and known schemas, and calls `row` otherwise."""
         return self._rows_in(lists, self.row)
 
     def plain_rows(self, records: RecordList) -> Iterator[Row | Literal[False]]:
@@ -165,11 +165,14 @@ class RowDecoder:
             row_of=row_of,
             has_shortcut=not any(self._chosen.values()),
             has_plain_values=not self.value_format,
+            # `_by_schema` adds the defaults of `fields`.
+            avro=self._schemas.avro if self._schemas and not self.fields else {},
             protobuf=self._schemas.protobuf if self._schemas else {},
-            keep=self._keep,
+            decoder=self,
             source=self.source,
             row_class=Row,
             headers_class=RowHeaders,
+            original_class=Original,
             number_class=ExactNumber,
             unusual_headers=[IS_TEXT, *((name, None) for name in SCHEMA_IDS.values())],
         )
@@ -188,11 +191,8 @@ class RowDecoder:
         row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
         row._note_source(self.source, key)
         if (self.has_registry and _has_schema(record, data)) or any(self._chosen.values()):
-            self._keep(row, record.key, data)
+            row._keep(Original(record.key, data, [*row.headers] or (), self))
         return row
-
-    def _keep(self, row: Row, key: bytes | None, value: bytes | None) -> None:
-        row._keep(Original(key, value, [*row.headers] or (), self))
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""
