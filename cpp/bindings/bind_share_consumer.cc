@@ -7,6 +7,7 @@
 #include <new>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "bindings/bind.h"
@@ -149,6 +150,9 @@ py::dict ShareConsumer::jobs_of(const py::type& kind,
     py::dict all;
     const client::FetchedBatch* batch = nullptr;
     py::object topic, timestamp_type;
+    // Consecutive jobs often have the same headers, and then share the tuple.
+    std::string_view header_bytes;
+    py::tuple headers;
     for (const client::AcquiredRecord& one : taken) {
         const auto attribute = [&](const char* name) -> py::object {
             return first_record(one.record, {}).attr(name);
@@ -158,7 +162,12 @@ py::dict ShareConsumer::jobs_of(const py::type& kind,
             topic = attribute("topic");
             timestamp_type = attribute("timestamp_type");
         }
-        const client::RecordParts parts = client::RecordCursor(one.record).next();
+        client::RecordCursor cursor(one.record);
+        const client::RecordParts parts = cursor.next();
+        const std::string_view own_header_bytes(reinterpret_cast<const char*>(parts.headers),
+                                                reinterpret_cast<const char*>(cursor.at()));
+        if (own_header_bytes != header_bytes) headers = py::tuple(attribute("headers"));
+        header_bytes = own_header_bytes;
         const py::object made = owned(type->tp_alloc(type, 0));
         AcquiredJob& job = *as_job(made.ptr());
         new (&job.receipt) client::Receipt(one.receipt);
@@ -168,9 +177,7 @@ py::dict ShareConsumer::jobs_of(const py::type& kind,
         job.timestamp_type = Py_NewRef(timestamp_type.ptr());
         job.key = bytes(parts.key, parts.key_size).release().ptr();
         job.value = bytes(parts.value, parts.value_size).release().ptr();
-        job.headers = (parts.header_count == 0 ? py::tuple() : py::tuple(attribute("headers")))
-                          .release()
-                          .ptr();
+        job.headers = Py_NewRef(headers.ptr());
         job.was_abandoned = py::cast(one.receipt.was_abandoned).release().ptr();
         job.identity = identity_of(one, parts.timestamp).release().ptr();
         job.offset = parts.offset;
