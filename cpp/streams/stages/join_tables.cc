@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::string_view shared_null_key =
     "both tables of a full join have a row with null in its key. SQL keeps them apart, but this "
-    "result has one row for each key; join with on= and do not use the result's key, or call "
-    "fill_null before group_by";
+    "result has one row for each key; join with on= and do not use the result's key, or pair the "
+    "two with nulls_equal=True";
 
 class JoinTablesStage final : public Stage {
 public:

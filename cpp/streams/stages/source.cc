@@ -32,13 +32,22 @@ Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
 }
 
+// Returns the beginning of the checkpoints of a source whose time has this text.
+std::string checkpoint_tag(std::string_view time) {
+    return fmt::format("{:08x}:", crc32c(as_bytes(time)));
+}
+
+bool names_utc(const columns::Expression& time) {
+    return time.function == "dt.replace_time_zone" && text(time).ends_with(R"(("UTC"))");
+}
+
 class SourceStage final : public InputStage {
 public:
     explicit SourceStage(const Setup& setup)
         : InputStage(setup),
           source_(action<Source>()),
           wanted_(node_.needed.begin() + meta::count, node_.needed.end()),
-          tag_(fmt::format("{:08x}:", crc32c(as_bytes(source_.time ? text(*source_.time) : "")))) {
+          tag_(checkpoint_tag(source_.time ? text(*source_.time) : "")) {
         for (const TaskInput& one : inputs_of(context_.layout, context_.id)) {
             if (one.topic != node_.topic) continue;
             times_.emplace(one.partition, SourceTime(source_.idle, plan().beat, context_.started));
@@ -107,7 +116,10 @@ public:
     }
 
     void resume(std::int32_t partition, std::string_view checkpoint) override {
-        const std::size_t at = checkpoint.find(tag_);
+        std::size_t at = checkpoint.find(tag_);
+        // A time without a zone is read as UTC, so naming that zone keeps the checkpoint.
+        if (at == std::string_view::npos && source_.time && names_utc(*source_.time))
+            at = checkpoint.find(checkpoint_tag(text(source_.time->arguments.front())));
         if (at == std::string_view::npos) return;
         const char* end = checkpoint.data() + checkpoint.size();
         Time seen = 0;

@@ -158,7 +158,7 @@ def test_a_step_that_needs_the_key_gets_it_and_stops_at_two_nulls():
     test = driven(report, "stream", has_two_nulls=False)
     assert test.table("regions").get("west")["size_right"] == 64
     assert {row["region"] for row in test.read("by_keys") if row} == {"north", "east"}
-    with pytest.raises(RuntimeError, match="null in its key"):
+    with pytest.raises(RuntimeError, match="nulls_equal=True"):
         driven(report, "stream").finish()
 
 

@@ -6,7 +6,16 @@ from datetime import UTC, datetime
 
 import pytest
 
-from pabal.streams import Streams, StreamsError, TestDriver, col, from_epoch, record, tumbling
+from pabal.streams import (
+    FailedRecordError,
+    Streams,
+    StreamsError,
+    TestDriver,
+    col,
+    from_epoch,
+    record,
+    tumbling,
+)
 
 TEN = datetime(2026, 1, 1, 10, tzinfo=UTC)
 SECONDS = int(TEN.timestamp())
@@ -113,3 +122,22 @@ def test_rows_that_come_in_order_need_no_grace(cluster):
     counts.window(tumbling("1mo")).agg(col("n").sum()).to("months")
     program.run(until="end")
     assert [cluster.topic(name).read().values[0]["n"] for name in ("years", "months")] == [2, 2]
+
+
+def test_naming_utc_keeps_the_time_that_a_partition_has_reached(cluster):
+    def run(at, rows):
+        for partition, minute in rows:
+            topic.write([Dated(TEN.replace(minute=minute))], partition=partition)
+        program = cluster.streams("count", application_server="off")
+        windows = program.stream("in", Dated, time=at).group_by(day=col("at").dt.day())
+        windows.window(tumbling("5m"), grace=0, emit="updates").agg(n=col("at").len()).to("n")
+        program.run(until="end", close_windows=False, keep_results=True)
+
+    topic = cluster.create_topic("in", 2)
+    in_utc = col("at").dt.replace_time_zone("UTC")
+    run("at", [(0, 1), (1, 31)])
+    run(in_utc, [(1, 41)])
+    run(in_utc, [(0, 2)])  # The first window has waited for this partition.
+    run(in_utc, [(0, 42)])
+    with pytest.raises(FailedRecordError, match="10:03:00Z, is too far behind"):
+        run(in_utc, [(0, 3)])
