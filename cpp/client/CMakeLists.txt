@@ -1,3 +1,3 @@
 pabal_folder(client LINKS controller metadata rpc record io wire security base
     COLD
-        admin.cc)
+        admin.cc broker_listing.cc)

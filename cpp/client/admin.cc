@@ -4,7 +4,10 @@
 #include <set>
 #include <utility>
 
+#include "client/broker_listing.h"
+#include "client/retry.h"
 #include "client/task_group.h"
+#include "rpc/read_only.h"
 
 namespace pabal::client {
 namespace {
@@ -12,6 +15,8 @@ namespace {
 // Responses are not decoded here, so they cannot reveal the wrong broker. A connection to one that
 // has not confirmed its id is replaced after this time instead.
 constexpr Duration unconfirmed_lifetime = Duration::seconds(30);
+// How often a call whose response is late checks whether its broker has frozen.
+constexpr Duration freeze_check_interval = Duration::seconds(2);
 
 // The forms in which rpc::Connection sends an EncodedRequest and receives its response.
 struct OpaqueRequest {
@@ -62,7 +67,8 @@ bool should_repeat(ErrorCode code, bool fresh, Instant now, Instant deadline) {
 }  // namespace
 
 Admin::Admin(const io::Ports* ports, std::vector<io::Address> bootstrap, Options options)
-    : clock_(&ports->clock),
+    : ports_(ports),
+      clock_(&ports->clock),
       bootstrap_(std::move(bootstrap)),
       options_(std::move(options)),
       dialer_(ports, {bootstrap_, options_.client_id, options_.request_timeout,
@@ -81,7 +87,7 @@ Instant Admin::attempt_deadline(Instant deadline) const {
     return std::min(deadline, clock_->now() + options_.request_timeout);
 }
 
-io::Task<Status> Admin::connect(Instant deadline, bool learns_cluster) {
+std::vector<io::Address> Admin::known_addresses() const {
     std::vector<io::Address> addresses;
     for (std::size_t count = 0; count < bootstrap_.size(); ++count)
         addresses.push_back(bootstrap_[(first_to_try_ + count) % bootstrap_.size()]);
@@ -89,6 +95,11 @@ io::Task<Status> Admin::connect(Instant deadline, bool learns_cluster) {
         const io::Address& address = known.second.address;
         if (std::ranges::count(bootstrap_, address) == 0) addresses.push_back(address);
     }
+    return addresses;
+}
+
+io::Task<Status> Admin::connect(Instant deadline, bool learns_cluster) {
+    std::vector<io::Address> addresses = known_addresses();
     const std::optional<std::string> former_cluster = home_->id();
     // A broker's address may be reused by chance, but a port forward or proxy is moved on purpose.
     const bool is_behind_proxy = std::ranges::none_of(nodes_, [this](const auto& known) {
@@ -125,6 +136,55 @@ void Admin::learn(BrokerId broker, std::string host, std::int32_t port) {
     node.connection.reset();
 }
 
+io::Task<bool> Admin::has_frozen(io::Address silent, io::Address witness, Instant deadline) {
+    Instant limit = std::min(deadline, clock_->now() + listing_timeout);
+    auto listing =
+        co_await list_brokers(ports_, witness, options_.client_id, options_.credentials, limit);
+    if (!listing.ok() || listing->cluster_id != home_->id() || lists_address(*listing, silent))
+        co_return false;
+    // A bootstrap address may be another name of a broker that is listed.
+    limit = clock_->now() + listing_timeout;
+    if (limit >= deadline) co_return false;
+    auto own =
+        co_await list_brokers(ports_, silent, options_.client_id, options_.credentials, limit);
+    co_return !own.ok() && is_unreachable(own.error().code);
+}
+
+io::Task<void> Admin::watch(rpc::Connection* connection, io::Gate* ended, Instant deadline,
+                            bool* is_frozen) {
+    for (std::size_t count = 0; !*is_frozen; ++count) {
+        const Instant due = clock_->now() + freeze_check_interval;
+        if (due >= deadline) co_return;
+        const bool has_ended = co_await ended->opened(due);
+        if (has_ended) co_return;
+        const io::Address silent = connection->address();
+        std::vector<io::Address> others = known_addresses();
+        std::erase(others, silent);
+        if (others.empty()) co_return;
+        const io::Address witness = others[count % others.size()];
+        const bool verdict = co_await has_frozen(silent, witness, deadline);
+        *is_frozen = verdict && !ended->is_open();
+    }
+    connection->reset();
+}
+
+template <class Response, class Request>
+io::Task<Result<Response>> Admin::call_watched(rpc::Connection* connection, const Request* request,
+                                               Instant deadline) {
+    io::Gate ended(*clock_);
+    bool is_frozen = false;
+    TaskGroup watching(clock_);
+    watching.start(watch(connection, &ended, deadline, &is_frozen));
+    auto response = co_await call_on(connection, request, deadline);
+    ended.open();
+    co_await watching.ended();
+    if (!is_frozen) co_return response;
+    std::string message = "no response from " + io::text(connection->address()) +
+                          ", and the other brokers no longer list it";
+    if (!rpc::only_reads(request->api_key)) message += "; the request may still take effect";
+    co_return Error{ErrorCode::broker_not_available, std::move(message)};
+}
+
 template <class Response, class Request>
 io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline) {
     if (clock_->now() - used_at_ > options_.max_idle) connection_.reset();
@@ -136,7 +196,7 @@ io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline)
             if (!connected.ok()) co_return connected.error();
         }
         const Instant limit = attempt_deadline(deadline);
-        auto response = co_await call_on(connection_.get(), request, limit);
+        auto response = co_await call_watched<Response>(connection_.get(), request, limit);
         used_at_ = clock_->now();
         if (response.ok() || response.error().code == ErrorCode::unsupported_version) {
             co_return response;
@@ -144,6 +204,8 @@ io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline)
         connection_.reset();
         const ErrorCode code = response.error().code;
         ++first_to_try_;  // A sick broker closes connections to send its clients to the others.
+        // A frozen broker may have carried a write out, or do so when it runs again.
+        if (code == ErrorCode::broker_not_available && rpc::only_reads(request->api_key)) continue;
         if (!should_repeat(code, fresh, clock_->now(), deadline)) co_return response;
     }
 }
@@ -167,7 +229,8 @@ io::Task<Result<EncodedResponse>> Admin::call_at(const EncodedRequest* request, 
             if (!connected.ok()) co_return connected.error();
         }
         const Instant limit = attempt_deadline(deadline);
-        auto response = co_await call_on(node->connection.get(), request, limit);
+        auto response =
+            co_await call_watched<EncodedResponse>(node->connection.get(), request, limit);
         node->used_at = clock_->now();
         if (response.ok()) co_return response;
         node->connection.reset();

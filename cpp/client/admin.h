@@ -1,6 +1,7 @@
 // The connections of an admin client, used by one call at a time and on one shard. One connection
 // leads to any broker, and others to the brokers that the last metadata names. A lost connection is
-// opened again; a refused login is not retried. The caller encodes, routes and repeats requests
+// opened again; a refused login is not retried. A call stops waiting for a frozen broker once the
+// others have taken over. The caller encodes, routes and repeats requests
 // (python/pabal/_client/requests). Only Metadata, which is large, is decoded here.
 #pragma once
 
@@ -17,6 +18,7 @@
 #include "client/dialer.h"
 #include "client/outages.h"
 #include "io/clock.h"
+#include "io/gate.h"
 #include "io/network.h"
 #include "io/ports.h"
 #include "io/task.h"
@@ -81,14 +83,28 @@ private:
     io::Task<Result<Response>> call(const Request* request, Instant deadline);
     // Does the same with one broker.
     io::Task<Result<EncodedResponse>> call_at(const EncodedRequest* request, Instant deadline);
+    // Sends `request` on this connection. Errors: those of the connection; broker_not_available if
+    // its broker has frozen.
+    template <class Response, class Request>
+    io::Task<Result<Response>> call_watched(rpc::Connection* connection, const Request* request,
+                                            Instant deadline);
+    // Resets the connection and sets `*is_frozen` if its broker freezes before the call has ended.
+    io::Task<void> watch(rpc::Connection* connection, io::Gate* ended, Instant deadline,
+                         bool* is_frozen);
+    // Returns true if `witness` does not list the silent address, and a new connection to that
+    // address gets no answer either.
+    io::Task<bool> has_frozen(io::Address silent, io::Address witness, Instant deadline);
     // Sends those of `requests` that are for `broker`, one after the other.
     io::Task<void> exchange_with(BrokerId broker, const std::vector<EncodedRequest>* requests,
                                  std::vector<Result<EncodedResponse>>* results, Instant deadline);
+    // Returns the bootstrap servers in the order in which they are tried, then the other brokers.
+    std::vector<io::Address> known_addresses() const;
     io::Task<Status> connect(Instant deadline, bool learns_cluster);
     io::Task<Status> connect_to(BrokerId broker, Node* node, Instant deadline);
     Instant attempt_deadline(Instant deadline) const;
     void learn(BrokerId broker, std::string host, std::int32_t port);
 
+    const io::Ports* ports_;
     io::Clock* clock_;
     std::vector<io::Address> bootstrap_;
     Options options_;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/shuffle.h"
+#include "client/broker_listing.h"
 #include "client/refusal.h"
 #include "client/retry.h"
 #include "wire/metadata.h"
@@ -13,14 +14,6 @@ namespace {
 
 constexpr Duration first_short_backoff = Duration::milliseconds(20);
 constexpr Duration shortest_attempt = Duration::milliseconds(200);
-// The time for asking another broker about a silent one. Only one such check runs at a time.
-constexpr Duration check_timeout = Duration::milliseconds(1500);
-
-bool lists_address(const wire::MetadataResponse& response, const io::Address& address) {
-    return std::ranges::any_of(response.brokers, [&](const auto& broker) {
-        return broker.host == address.host && broker.port == address.port;
-    });
-}
 
 std::vector<io::Address> addresses_except(const std::map<BrokerId, io::Address>& addresses,
                                           const io::Address& excluded) {
@@ -166,23 +159,17 @@ Result<std::shared_ptr<Channel>> Brokers::adopt(Dialer::Opened opened) {
     return channel;
 }
 
-// Asks another broker whether a silent one still belongs to the cluster. A broker that hangs cannot
-// close its connections, but the controller fences it. One that is only slow stays listed.
+// Asks another broker whether a silent one still belongs to the cluster. Only one such check runs
+// at a time.
 io::Task<void> Brokers::check_on(io::Address silent) {
     const std::vector<io::Address> others = addresses_except(addresses_, silent);
     if (closed_ || others.empty() || clock_->now() < next_check_) co_return;
-    const Instant deadline = clock_->now() + check_timeout;
+    const Instant deadline = clock_->now() + listing_timeout;
     next_check_ = deadline;
-    // The connections that are open may be waiting too.
     const io::Address other = others[check_count_++ % others.size()];
-    auto opened = co_await rpc::Connection::open(ports_, other, options_.client_id, deadline,
-                                                 options_.credentials);
-    if (!opened.ok() || closed_) co_return;
-    rpc::Connection* connection = opened->get();
-    wire::MetadataRequest request;
-    request.topics.emplace();
-    auto response = co_await connection->call<wire::MetadataResponse>(std::move(request), deadline);
-    if (!response.ok() || response->cluster_id.value_or("") != cluster_id_) co_return;
+    auto response =
+        co_await list_brokers(ports_, other, options_.client_id, options_.credentials, deadline);
+    if (!response.ok() || closed_ || response->cluster_id.value_or("") != cluster_id_) co_return;
     if (!lists_address(*response, silent)) leave_unlisted_brokers(*response);
 }
 
@@ -238,6 +225,9 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::channel(BrokerId broker, Pur
     // The broker may have left since the last metadata, which the caller renews after a failure.
     attempt.is_quick = (purpose == Purpose::data || has_worked) &&
                        addresses_.size() > 1 && !options_.outages->of(broker, clock_->now());
+    // A new member of a group knows only its coordinator and the bootstrap servers.
+    const auto is_other = [&](const io::Address& one) { return one != attempt.address; };
+    attempt.is_brief = addresses_.size() > 1 || std::ranges::any_of(options_.bootstrap, is_other);
     auto connection = co_await dialer_.dial(attempt);
     if (has_worked && !connection.ok() && rpc::is_login_failure(connection.error().code)) {
         // If other brokers accept the login, this address has probably passed to another server.

@@ -12,6 +12,7 @@ namespace {
 
 // Leaves time for TCP to repeat a lost SYN once.
 constexpr Duration quick_attempt = Duration::milliseconds(1200);
+constexpr Duration brief_attempt = Duration::seconds(2);
 
 }  // namespace
 
@@ -68,7 +69,7 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
         const bool is_last = &address == &addresses->back();
         attempt.address = address;
         attempt.deadline = share_of_time(now(), deadline, is_last);
-        attempt.is_quick = round->is_quick && addresses->size() > 1;
+        attempt.is_quick = attempt.is_brief = round->is_quick && addresses->size() > 1;
         auto opened = co_await open(attempt, &round->was_cut_short);
         if (opened.ok()) co_return opened;
         const Error error = opened.error();
@@ -95,10 +96,19 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
     co_return Error{code, "cannot connect to any broker: " + failures};
 }
 
+// A broker gets as long as its outage has lasted, so one that is only slow gets ever more time.
+// `dial_any` has a second round for that.
+Instant Dialer::brief_end(BrokerId broker) const {
+    if (broker == no_broker) return now() + brief_attempt;
+    return now() + std::max(brief_attempt, options_.outages->age(broker, now()));
+}
+
 io::Task<Dialer::Opened> Dialer::open(Attempt attempt, bool* was_cut_short) {
     for (bool is_first = true; !closed_; is_first = false) {
         const Instant began = now();
-        const Instant open_by = std::min(attempt.deadline, began + options_.timeout);
+        const Instant limit = std::min(attempt.deadline, began + options_.timeout);
+        const Instant open_by =
+            attempt.is_brief ? std::min(limit, brief_end(attempt.broker)) : limit;
         const Instant reach_by = attempt.is_quick ? now() + quick_attempt : Instant::never();
         options_.outages->connecting(attempt.broker, attempt.address, now(), open_by);
         auto opened = co_await rpc::Connection::open(ports_, attempt.address, options_.client_id,
@@ -107,12 +117,13 @@ io::Task<Dialer::Opened> Dialer::open(Attempt attempt, bool* was_cut_short) {
             // The broker is not to blame, and the next connection may find the tickets.
             if (is_unreachable(opened.error().code) &&
                 rpc::was_kdc_slow(options_.credentials.get(), began)) {
-                if (is_first && now() < open_by) continue;
+                if (is_first && now() < limit) continue;
                 if (attempt.broker == no_broker)
                     options_.outages->cluster_unreachable(opened.error(), now());
                 *was_cut_short = true;
             }
-            if (opened.error().code == ErrorCode::broker_not_available && now() >= reach_by)
+            const bool is_unconnected = opened.error().code == ErrorCode::broker_not_available;
+            if (is_unconnected ? now() >= reach_by : (now() >= open_by && open_by < limit))
                 *was_cut_short = true;
             co_return opened;
         }

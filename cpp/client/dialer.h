@@ -27,8 +27,10 @@ public:
         io::Address address;
         Instant deadline;
         BrokerId broker = no_broker;  // Any broker will do, unless this is set.
-        // Gives up on a silent address after about a second, because there are alternatives.
+        // Gives up after about a second without a TCP connection, because there are alternatives.
         bool is_quick = false;
+        // Gives up early on a frozen broker too, whose system still accepts connections.
+        bool is_brief = false;
         // Asks for the cluster's id at the first contact. Needless if Metadata is sent anyway.
         bool learns_cluster = true;
     };
@@ -57,8 +59,10 @@ private:
 
     io::Task<Opened> try_each(const std::vector<io::Address>* addresses, Attempt attempt,
                               Round* round);
-    // Sets `*was_cut_short` if a quick attempt gives up early.
+    // Sets `*was_cut_short` if a quick or brief attempt gives up early.
     io::Task<Opened> open(Attempt attempt, bool* was_cut_short);
+    // Returns when a brief attempt that begins now gives up.
+    Instant brief_end(BrokerId broker) const;
     io::Task<Status> verify(rpc::Connection* connection, Attempt attempt);
     // Returns the address whose cluster has become the client's, if any.
     std::optional<io::Address> follow(const std::vector<io::Address>& foreign);

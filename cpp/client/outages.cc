@@ -87,6 +87,13 @@ std::optional<Error> Outages::of(BrokerId broker, Instant now) const {
     return found->second.error;
 }
 
+Duration Outages::age(BrokerId broker, Instant now) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = outages_.find(subject_of(broker));
+    if (found == outages_.end() || !found->second.is_current(now)) return {};
+    return now - found->second.began;
+}
+
 std::optional<Error> Outages::misconfiguration(Duration limit, Instant now) const {
     const std::lock_guard lock(mutex_);
     const Outage* outage = worst(now);

@@ -44,6 +44,8 @@ public:
     std::string explain(std::string message, Instant now) const;
     // Returns why the broker cannot be reached; nothing if no failure is known.
     std::optional<Error> of(BrokerId broker, Instant now) const;
+    // Returns for how long connections to the broker have been failing or under way.
+    Duration age(BrokerId broker, Instant now) const;
     // Returns the failure of an address that has never worked, if it has lasted for `limit`.
     std::optional<Error> misconfiguration(Duration limit, Instant now) const;
     // Returns a failure that lasts longer than a fail-over would, at most once a minute.

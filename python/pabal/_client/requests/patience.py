@@ -39,7 +39,7 @@ class Attempt:
 
 
 def with_frozen_last(arguments: dict[str, Any], is_frozen: Callable[[str], bool]) -> dict[str, Any]:
-    """Reorder a new client's bootstrap servers, since it would wait ten seconds for a frozen one.
+    """Reorder a new client's bootstrap servers, since it would wait two seconds for a frozen one.
 
     Examples
     --------
