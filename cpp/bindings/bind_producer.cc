@@ -155,6 +155,12 @@ public:
         return threads_.attr("sends");
     }
 
+    // Returns the `Sends` of all threads and tasks, without the failures that a flush has taken
+    // while `is_attended` was true.
+    py::object all_sends() const { return all_sends_object_; }
+    // Whether the program gets the error of a flush.
+    bool is_attended = true;
+
     // Notes that the failures so far are being raised to the work that is running.
     void excuse_failures() {
         thread_sends().cast<Sends*>()->excuse(records_.get());
@@ -222,6 +228,8 @@ public:
                              static_cast<int>(failure.error.code), failure.error.message,
                              failure.record_count);
         }
+        // No further record can fail under the lock.
+        if (is_attended && !out.empty()) all_sends_->excuse(records_.get());
         return out;
     }
     void report_to(const std::shared_ptr<DeliveryLog>& log) {
@@ -323,6 +331,7 @@ private:
     void note_sent(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t first,
                    std::uint32_t count, bool can_wait) {
         if (transactional_) return;
+        all_sends_->add(delivery, first, count);
         if (Sends* sends = current_sends()) sends->add(delivery, first, count);
         if (!can_wait) return;
         const std::uint64_t thread = PyThreadState_Get()->id;
@@ -377,6 +386,8 @@ private:
     std::shared_ptr<RecordAccumulator> records_;
     embedded::RecordAppender appender_;
 
+    py::object all_sends_object_ = py::cast(Sends());
+    Sends* all_sends_ = all_sends_object_.cast<Sends*>();
     py::object threads_ = py::module_::import("_thread").attr("_local")();
     // The thread that sent last, and its `thread_sends`. Python never reuses these ids.
     std::uint64_t last_thread_ = UINT64_MAX;
@@ -464,6 +475,8 @@ void bind_producer(py::module_& module) {
                  return bound(self, &stand_in_definition);
              })
         .def("thread_sends", &Producer::thread_sends)
+        .def("all_sends", &Producer::all_sends)
+        .def_readwrite("is_attended", &Producer::is_attended)
         .def("excuse_failures", &Producer::excuse_failures)
         .def("counts", &Producer::counts)
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),

@@ -71,7 +71,25 @@ def own_cluster():
 
 async def send_in_task():
     global kept
-    await (kept := pabal.aio.Producer(sys.argv[1])).send("notes", "x" * 2000)
+    return await (kept := pabal.aio.Producer(sys.argv[1])).send("notes", "x" * 2000)
+
+async def await_in_task():
+    with caught:
+        await (await send_in_task())
+
+async def drop_in_task():
+    producer = pabal.aio.Producer(sys.argv[1])
+    await producer.send_many("notes", ["x" * 2000])
+    while producer.outstanding:
+        await asyncio.sleep(0)
+
+def caught_flush():
+    with caught:
+        p.flush()
+
+def in_thread(function):
+    (thread := threading.Thread(target=function)).start()
+    thread.join()
 """
 # Each ending, and whether the error of its send reaches the script.
 REFUSALS = {
@@ -80,6 +98,13 @@ REFUSALS = {
     "collected late": ("send(p := connect())\nwhile p.outstanding: pass\ndel p", False),
     "thread": ("threading.Thread(target=send, args=[producer := connect()]).start()", False),
     "task": ("asyncio.run(send_in_task())", False),
+    "thread of collected": ("p = connect(); in_thread(lambda: send(p)); del p", False),
+    "task of collected": ("asyncio.run(drop_in_task())", False),
+    "one of two threads": (
+        "in_thread(lambda p=(producer := connect()): send(p).exception())\n"
+        "in_thread(lambda: send(producer))",
+        False,
+    ),
     "exit": ("with connect() as producer: send(producer); sys.exit(0)", False),
     "cluster": ("with own_cluster() as cluster: send(producer := cluster.producer())", False),
     "worker": (
@@ -89,6 +114,20 @@ REFUSALS = {
     ),
     "result": ("with caught: send(producer := connect()).result()", True),
     "result of collected": ("with caught: send(connect()).result()", True),
+    "result in thread": ("p = connect(); in_thread(lambda: send(p).exception())", True),
+    "result beside thread": (
+        "p = connect(); in_thread(lambda: p.send('notes', 'x')); send(p).exception()",
+        True,
+    ),
+    "result in task": ("asyncio.run(await_in_task())", True),
+    "flush for thread": (
+        "p = connect(); in_thread(lambda: send(p))\nwith caught: p.flush()\ndel p",
+        True,
+    ),
+    "flush in thread": (
+        "send(p := connect()); in_thread(caught_flush)",
+        True,
+    ),
     "callback": ("send(producer := connect()).add_done_callback(lambda f: f.exception())", True),
     "flush": ("with caught: send(producer := connect()); producer.flush()", True),
     "close": ("with caught, connect() as producer: send(producer)", True),

@@ -164,7 +164,6 @@ class Producer(Connected):
         self._closed = False
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
-        self._has_new_error = False  # The last flush raised an error that no future had raised.
         check_may_change(given, "a producer")
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
@@ -180,7 +179,7 @@ class Producer(Connected):
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
         self._if_collected = weakref.finalize(
-            self, unreported.watch, self._core.thread_sends(), os.getpid()
+            self, unreported.watch, self._core.all_sends(), os.getpid()
         )
         self._if_collected.atexit = False
         _open_producers.add(self)
@@ -606,16 +605,10 @@ class Producer(Connected):
         self._core.outages.warn()
         own_error = self._core.thread_sends().take_error()
         if failures or own_error:
-            self._has_new_error = own_error is not None or self._has_other_senders()
             self._core.excuse_failures()
         raise_failures(failures)
         if own_error is not None:  # The flush of another thread has taken these failures.
             raise own_error
-
-    def _has_other_senders(self) -> bool:
-        """Whether other threads or an event loop have sent. Only they know of their errors."""
-        counts = self._core.counts()
-        return len(self._core.thread_sends()) < counts["records"] + counts["failed_records"]
 
     def _flushed(self, limit: float | None) -> Sequence[tuple[str, int, int, str, int]]:
         """Wait for all deliveries, and return those that failed."""
@@ -726,14 +719,20 @@ class Producer(Connected):
     @contextmanager
     def _unattended(self) -> Iterator[None]:
         """Flush within this if the program cannot get the error. Its exit status then tells."""
-        knows_of_delay, self._has_new_error = self._is_overdue, False
+        knows_of_delay, sends = self._is_overdue, self._core.all_sends()
+        mark, self._core.is_attended = len(sends), False
         try:
             yield
         except Exception as error:
-            is_new = not knows_of_delay if isinstance(error, TimeoutError) else self._has_new_error
-            if is_new and self._transactional_id is None:  # Otherwise only a commit counts.
-                unreported.note(error)
+            if isinstance(error, TimeoutError):
+                new = None if knows_of_delay else error
+            else:  # A callback that has not run has not got its error either.
+                new = sends.take_error() if sends.wait(0, mark) else error
+            if new and self._transactional_id is None:  # Otherwise only a commit counts.
+                unreported.note(new)
             raise
+        finally:
+            self._core.is_attended = True
 
     def _limit_after(self, error: BaseException | None) -> float | None:
         """How long the clean-up of a ``with`` block may take after this error."""
