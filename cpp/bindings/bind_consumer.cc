@@ -671,7 +671,9 @@ private:
         records_->hand_out(lock, slices, holder);
         lock.unlock();
         try {
-            py::object record = first_record(slices.front(), deserializers_);
+            // If `on_taken` throws, the slice needs its batch.
+            py::object record = on_taken ? first_record(slices.front(), deserializers_)
+                                         : take_first_record(&slices.front(), deserializers_);
             if (on_taken) on_taken();
             slices.clear();
             spare_slices_ = std::move(slices);

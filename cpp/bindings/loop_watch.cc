@@ -119,7 +119,7 @@ void LoopWatch::note_callers(const std::shared_ptr<Loop>& loop) {
         if (!step.passes_records_on) break;
     }
     if (depth == 0) return;
-    steps.resize(depth);
+    if (depth < steps.size()) steps.resize(depth);
     const Place& first = steps.front();
     const int distance = first.instruction - loop->origin.instruction;
     loop->has_fixed_step = !first.passes_records_on && first.frame == loop->origin.frame &&

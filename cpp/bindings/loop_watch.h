@@ -52,6 +52,10 @@ public:
     void watch_callers_of_generator();
 
     bool has_loops() const { return !loops_.empty(); }
+    // Whether it watches only this loop, and no earlier one has failed.
+    bool has_only(const Loop* loop) const {
+        return loops_.size() == 1 && loops_.front().get() == loop && !has_retired_failure_;
+    }
     bool has_failed() const;
     // Whether a failed loop can no longer go on.
     bool has_failed_for_good() const;

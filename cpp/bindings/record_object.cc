@@ -181,21 +181,31 @@ PyObject* deserialized(const py::object& deserializer, PyObject* record, const s
         .ptr();
 }
 
-py::object make_record(const std::shared_ptr<FetchedBatch>& batch, const RecordParts& parts,
-                       const Deserializers& deserializers) {
-    PyObject* made = record_type->tp_alloc(record_type, 0);
-    if (made == nullptr) throw py::error_already_set();
-    auto held = py::reinterpret_steal<py::object>(made);
-    Record* record = as_record(made);
-    new (&record->batch) std::shared_ptr<FetchedBatch>(batch);
+py::object record_without_batch(const RecordParts& parts) {
+    py::object made = owned(record_type->tp_alloc(record_type, 0));
+    Record* record = as_record(made.ptr());
+    new (&record->batch) std::shared_ptr<FetchedBatch>();
     record->parts = parts;
+    return made;
+}
+
+void deserialize_record(PyObject* made, const Deserializers& deserializers) {
+    Record* record = as_record(made);
+    const RecordParts& parts = record->parts;
     if (deserializers.key) {
         record->key = deserialized(deserializers.key, made, parts.key, parts.key_size);
     }
     if (deserializers.value) {
         record->value = deserialized(deserializers.value, made, parts.value, parts.value_size);
     }
-    return held;
+}
+
+py::object make_record(const std::shared_ptr<FetchedBatch>& batch, const RecordParts& parts,
+                       const Deserializers& deserializers) {
+    py::object made = record_without_batch(parts);
+    as_record(made.ptr())->batch = batch;
+    deserialize_record(made.ptr(), deserializers);
+    return made;
 }
 
 // `both` is a tuple with the deserializers of keys and values, or None in their places.
@@ -222,6 +232,19 @@ void append_records(const client::FetchedSlice& slice, const Deserializers& dese
 
 py::object first_record(const client::FetchedSlice& slice, const Deserializers& deserializers) {
     return make_record(slice.batch, RecordCursor(slice).next(), deserializers);
+}
+
+py::object take_first_record(client::FetchedSlice* slice, const Deserializers& deserializers) {
+    py::object made = record_without_batch(RecordCursor(*slice).next());
+    std::shared_ptr<FetchedBatch>& batch = as_record(made.ptr())->batch;
+    batch.swap(slice->batch);
+    try {
+        deserialize_record(made.ptr(), deserializers);
+    } catch (...) {
+        slice->batch = batch;
+        throw;
+    }
+    return made;
 }
 
 py::object record_deserializer(const Deserializers& deserializers) {

@@ -24,6 +24,9 @@ void append_records(const client::FetchedSlice& slice, const Deserializers& dese
 // Returns the object for the first record of a slice.
 pybind11::object first_record(const client::FetchedSlice& slice,
                               const Deserializers& deserializers);
+// Does the same, but the object takes the slice's batch over, which saves two atomic operations. If
+// it throws, the slice is unchanged.
+pybind11::object take_first_record(client::FetchedSlice* slice, const Deserializers& deserializers);
 // Returns a function that takes a fetched record, and returns it with its key and value
 // deserialized.
 pybind11::object record_deserializer(const Deserializers& deserializers);

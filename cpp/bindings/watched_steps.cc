@@ -21,6 +21,7 @@ struct WatchedSteps {
 
     void note_step() const {
         watch->note_step(loop);
+        if (watch->has_only(loop.get())) return;
         watch->retire_others(loop.get());  // Only the latest loop has a record.
         if (watch->has_failed()) on_failure();
     }
