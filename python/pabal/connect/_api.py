@@ -115,8 +115,6 @@ class Context:
     # Stops a sink's topic if these headers are those of a change of another table than before.
     _require_one_table: Callable[[str, Any], None] = lambda topic, headers: None
     _is_compacted: Callable[[str], bool | None] = lambda topic: False  # None without the right.
-    # The records at so many offsets at each end of a sink's topic, after the transforms.
-    _records_at_ends: Callable[[str, int], Sequence[Any]] = lambda topic, count: ()
     # The topics of a sink that are known to come from a source or a program of pabal.
     _own_topics: Set[str] = frozenset()
     _has_other_tasks: bool = False  # Other tasks of a sink write further partitions.

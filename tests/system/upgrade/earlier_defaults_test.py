@@ -148,7 +148,7 @@ def by_mail(*pairs):
 # The table of each sink, the first and the second records of its topic, and the settings to add.
 SINKS = {
     "whole": (OURS, phones((1, "5"), (2, "6")), [*phones((1, None)), ({"id": 2}, None)], []),
-    "partial": (OURS, phones((1, "5")), keyed({"id": 1}), ["partial_updates=True"]),
+    "partial": (OURS, phones((1, "5")), keyed({"id": 1}), []),
     "marked": (MARKED, marks((1, "false")), marks((1, "true")), ["deletes=False"]),
     "mixed": (
         MARKED,
@@ -174,12 +174,16 @@ def in_seoul():
 def send(cluster, part):
     for topic, records in RECORDS.items():
         cluster.topic(topic).write(records[part], key="id")
+    for name, (_, *records, _) in SINKS.items():
+        send_to_sink(cluster, name, records[part])
+
+
+def send_to_sink(cluster, name, records):
+    headers = {"__debezium.context.connectorName": "mysql"}
     with cluster.producer() as producer:
-        for name, (_, *records, _) in SINKS.items():
-            headers = {"__debezium.context.connectorName": "mysql"}
-            for key, row in records[part]:
-                text = key if isinstance(key, str) else json.dumps(key)
-                producer.send(f"to_{name}", row and json.dumps(row), key=text, headers=headers)
+        for key, row in records:
+            text = key if isinstance(key, str) else json.dumps(key)
+            producer.send(f"to_{name}", row and json.dumps(row), key=text, headers=headers)
 
 
 def program_of(cluster, name, **added):
@@ -257,22 +261,46 @@ def test_an_edit_beside_the_arguments_is_noticed(tmp_path, members):
 @pytest.mark.parametrize("name", SINKS)
 def test_a_sink_keeps_its_rows_with_the_settings_that_it_is_told(stored, name):
     cluster, folder, expected = stored
-    added = {}
-    if SINKS[name][-1]:
-        with pytest.raises(ConnectorFailed) as error:
+    added = eval(f"dict({', '.join(SINKS[name][-1])})")
+    for setting in added:
+        with pytest.raises(ConnectorFailed, match=rf"\b{setting}(=|\b[^ ]|$)"):
             copy(cluster, folder, name)
-        texts, added = advised(error, r"set (\w+=[^\s,]+)")
-        assert texts == SINKS[name][-1]
     assert copy(cluster, folder, name, **added) == expected[name]
 
 
-def test_a_sink_that_needs_no_setting_is_then_like_a_new_one(tmp_path):
+@pytest.fixture
+def upgraded(tmp_path):
+    """Returns a function that sends records to a stored sink, runs it, and returns its rows."""
     folder = unpack(FOLDER / f"{NAME}.tar.xz", tmp_path) / NAME
-    with pabal.Cluster(data_dir=folder / "cluster", config=KEPT) as cluster:
-        assert copy(cluster, folder, "partial") == ["(1, '5')"]
-        with cluster.producer() as producer:
-            producer.send("to_partial", '{"id": 1}', key='{"id": 1}')
-        assert copy(cluster, folder, "partial") == ["(1, None)"]
+    with pabal.Cluster(data_dir=folder / "cluster", config=KEPT | QUICK) as cluster:
+
+        def after(name, records, **added):
+            send_to_sink(cluster, name, records)
+            return copy(cluster, folder, name, **added)
+
+        yield after
+
+
+@pytest.mark.parametrize(("merges", "phone"), [(True, "'6'"), (False, "None")])
+def test_a_sink_stops_before_it_first_clears_a_field(upgraded, merges, phone):
+    harmless = [*phones((1, "6")), *keyed({"id": 2}, {"id": 2})]
+    assert upgraded("partial", harmless) == ["(1, '6')", "(2, None)"]
+    with pytest.raises(ConnectorFailed, match=r"clear phone.* set partial_updates=True"):
+        upgraded("partial", keyed({"id": 1}))
+    assert upgraded("partial", [], partial_updates=merges) == [f"(1, {phone})", "(2, None)"]
+
+
+def test_a_sink_stops_before_it_clears_a_field_of_the_same_batch(upgraded):
+    with pytest.raises(ConnectorFailed, match="clear phone"):
+        upgraded("partial", [*phones((2, "6")), *keyed({"id": 2})])
+
+
+def test_a_sink_stops_before_it_first_deletes_a_row_for_its_mark_alone(upgraded):
+    with_tombstone = [*marks((2, "true")), ({"id": 2}, None)]
+    assert upgraded("mixed", with_tombstone) == ["(1, 'false')"]
+    with pytest.raises(ConnectorFailed, match="deletes=True"):
+        upgraded("mixed", marks((1, "true")), partial_updates=True)
+    assert upgraded("mixed", [], deletes=True) == []
 
 
 def begin(cluster, folder):

@@ -23,10 +23,12 @@ SENT = """
 alter table _pabal_offsets add column sent_columns text;
 update _pabal_offsets set sent_columns = '["id","phone"]';
 """
+MERGED = SENT.replace('["id","phone"]', '{"merged":["id","phone"]}')
 
 
 @pytest.mark.parametrize(
-    ("script", "merges", "phones"), [("", True, ["555", "556"]), (SENT, False, [None, None])]
+    ("script", "merges", "phones"),
+    [("", True, ["555", "556"]), (SENT, None, [None, None]), (MERGED, False, [None, None])],
 )
 def test_a_stored_sink_keeps_its_mode(tmp_path, script, merges, phones):
     with closing(sqlite3.connect(tmp_path / "copy.db")) as database, pabal.Cluster() as cluster:

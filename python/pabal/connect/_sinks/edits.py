@@ -64,7 +64,15 @@ def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, st
 
 
 def clear_missing(table: Table, edits: Sequence[Edit], sent: set[str]) -> None:
-    """Let rows replace whole rows: give them null in the columns that only others have had.
+    """Let rows replace whole rows: give them null in the columns that only others have had."""
+    for edit, names in missing_fields(table, edits, sent):
+        edit.row = dict.fromkeys(names) | edit.row
+
+
+def missing_fields(
+    table: Table, edits: Sequence[Edit], sent: set[str]
+) -> Iterator[tuple[Edit, list[str]]]:
+    """Yield the edits that lack columns which others have had, each with those columns.
 
     ``sent`` gets the columns of these edits. All other columns of the table are its user's.
     """
@@ -74,7 +82,7 @@ def clear_missing(table: Table, edits: Sequence[Edit], sent: set[str]) -> None:
     for edit in rows:
         if not edit.row.keys() >= sent:
             kept = {name.lower() for name in (*edit.unchanged, *table.required)}
-            edit.row = {name: None for name in sent if name.lower() not in kept} | edit.row
+            yield edit, sorted(name for name in sent - edit.row.keys() if name.lower() not in kept)
 
 
 def changes_any(
@@ -119,15 +127,14 @@ def _runs_of_one_spelling(edits: Iterable[Edit]) -> Iterator[list[Edit]]:
     spellings: dict[Identity, list[str]] = {}
     for edit in edits:
         texts = [to_text(edit.row[column]) for column in edit.key]
-        if spellings.setdefault(identity := tuple(map(folded, texts)), texts) != texts:
+        if spellings.setdefault(folded := tuple(map(_folded, texts)), texts) != texts:
             yield run
-            run, spellings = [], {identity: texts}
+            run, spellings = [], {folded: texts}
         run.append(edit)
     yield run
 
 
-def folded(text: str) -> str:
-    """Return a text without the differences that a collation may ignore."""
+def _folded(text: str) -> str:
     if not text.isascii():
         letters = unicodedata.normalize("NFKD", text)
         text = "".join(one for one in letters if not unicodedata.combining(one))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from pabal._protocol.records import TopicPartition
@@ -34,7 +34,7 @@ class Stored(NamedTuple):
     key_timestamp: int | None = None
     # 1 if the table is known to have a row, else 0. None before the partition's first row.
     least_rows: int | None = None
-    # A JSON array of the columns that the topic's rows have had. None before format 9.
+    # A JSON array of the columns that the topic's rows have had; see `with_sent`.
     sent_columns: str | None = None
 
     def with_key(self, key: Mapping[str, str], timestamp: int, *, is_of_source: bool) -> Stored:
@@ -47,6 +47,22 @@ class Stored(NamedTuple):
             key_types=to_json(key if is_of_source else [*key.items()]),
             key_timestamp=max(timestamp, self.key_timestamp or 0),
         )
+
+    def with_sent(self, columns: Iterable[str], *, has_merged: bool) -> Stored:
+        """Return a copy with these `sent_columns`, in an object if the sink `has_merged`."""
+        names = sorted(columns)
+        return self._replace(sent_columns=to_json({"merged": names} if has_merged else names))
+
+    @property
+    def sent(self) -> list[str]:
+        """The columns that the topic's rows have had, since the sink began to note them."""
+        found = from_json(self.sent_columns or "[]")
+        return list(found["merged"] if isinstance(found, dict) else found)
+
+    @property
+    def has_merged(self) -> bool:
+        """Whether the sink began before format 9, when it merged rows and kept marked ones."""
+        return not (self.sent_columns or "").startswith("[")
 
     @property
     def key(self) -> dict[str, str] | None:
@@ -118,12 +134,6 @@ class OffsetTable:
             where = " AND ".join(f"{column} = ?" for column in equal)
             self._execute(f"UPDATE {_NAME} SET {changes} WHERE {where}", *values, *equal.values())
         return self._database.changed_count() == 1
-
-    def set_sent_columns(self, connector: str, topic: str, columns: str) -> None:
-        """Give the offsets of a topic their `Stored.sent_columns`, if they lack them."""
-        where = "connector = ? AND topic = ? AND sent_columns IS NULL"
-        sql = f"UPDATE {_NAME} SET sent_columns = ? WHERE {where}"
-        self._execute(sql, columns, connector, topic)
 
     def _select(self, column: str, value: str) -> Rows:
         sql = f"SELECT {', '.join([*_KEY, *self._columns])} FROM {_NAME} WHERE {column} = ?"

@@ -23,6 +23,7 @@ class Message:
     timestamp: int = 0
     key: Key | None = None  # Only if it may come from a source of pabal, or from a program.
     key_bytes: bytes | None = None
+    is_marked: bool = False  # It deletes a row because Debezium has marked that as deleted.
 
     @property
     def partition(self) -> TopicPartition:
@@ -57,7 +58,7 @@ def messages_of(
             yield Message(place, [])
             continue
         may_be_marked = follows_marks and DELETED in (changes[-1].row or ()) and run[-1].key
-        if may_be_marked and is_marked_delete(run[-1].value, run[-1].headers):
+        if is_marked := bool(may_be_marked) and is_marked_delete(run[-1].value, run[-1].headers):
             changes[-1] = decode(run[-1].key, None, run[-1].headers)
         if lower_case:
             changes = [change.renamed(str.lower) for change in changes]
@@ -69,7 +70,7 @@ def messages_of(
         kind = (place[0], last.types, last.layout, names, last.row is None)
         if kind != known or not last.types:
             key, known = _key_of(last, run[-1]), kind
-        yield Message(place, changes, run[0].timestamp or 0, key, run[-1].key)
+        yield Message(place, changes, run[0].timestamp or 0, key, run[-1].key, is_marked)
 
 
 def oldest_partition_first(messages: Iterable[Message]) -> list[Message]:

@@ -18,7 +18,6 @@ from pabal.connect._api import ConfigError, Sink
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sinks import evolution, jdbc
 from pabal.connect._sinks.database import Database, Name, Table
-from pabal.connect._sinks.earlier_formats import Upgrade
 from pabal.connect._sinks.edits import Edit, read_as_declared
 from pabal.connect._sinks.nanoseconds import keep_nanoseconds
 from pabal.connect._sinks.row_changes import Message, messages_of, oldest_partition_first
@@ -60,10 +59,10 @@ class SqlSink(Sink, ABC):
     mode : {"upsert", "insert", "update"}
         "upsert" inserts a row or replaces it. "insert" refuses a key that exists; "update" skips a
         key that does not.
-    partial_updates : bool
-        Whether a field that a record lacks keeps its value. Otherwise "upsert" clears it.
-    deletes : bool
-        Whether tombstones delete rows. Otherwise they are skipped.
+    partial_updates : bool, optional
+        Whether a field that a record lacks keeps its value. By default "upsert" clears it.
+    deletes : bool, optional
+        Whether tombstones delete rows, as they do by default. Otherwise they are skipped.
     create_tables, alter_tables : bool
         Whether the sink creates missing tables, and whether it adds and widens columns.
     columns : sequence of str
@@ -80,8 +79,8 @@ class SqlSink(Sink, ABC):
     key: Sequence[str] = ()
     key_from: Literal["auto", "key", "value", "offset", "none"] = "auto"
     mode: Literal["upsert", "insert", "update"] = "upsert"
-    partial_updates: bool = False
-    deletes: bool = True
+    partial_updates: bool | None = None
+    deletes: bool | None = None
     create_tables: bool = True
     alter_tables: bool = True
     columns: Sequence[str] = ()
@@ -116,26 +115,18 @@ class SqlSink(Sink, ABC):
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._text_keys = TextKeys(self._database, may_alter=self.alter_tables)
         replaces_rows = is_upsert and self._has_row_for_key() and not self.partial_updates
-        upgrade = Upgrade(
-            context=self.context,
-            replaces_rows=replaces_rows,
-            finds_key=self._finds_key,
-            deletes=self.deletes,
-            lower_case=self.lower_case,
-            key_of=lambda one, table: self._key_of(one, ("", 0, 0), self._primary_key(one, table)),
-            selected=self._selected,
-        )
         self._writer = SqlWriter(
             self._database,
             self.context,
             self.mode,
             table_of=lambda topic: self._table_of(topic, self._database),
             prepare=self._prepared,
-            follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
+            follows_keys=self.key_from in ("auto", "key") and self._deletes and not self.key,
             replaces_rows=replaces_rows,
             may_create=self.create_tables,
             may_alter=self.alter_tables and self.create_tables,
-            upgrade=upgrade,
+            has_partial_updates_setting=self.partial_updates is not None,
+            has_deletes_setting=self.deletes is not None,
         )
 
     def close(self) -> None:
@@ -174,17 +165,21 @@ class SqlSink(Sink, ABC):
             for record in records:
                 if (record.key or b"").startswith(b"{"):
                     self.context._require_one_table(record.topic, record.headers)
-        follows_marks = self._finds_key and self.deletes
+        follows_marks = self._finds_key and self._deletes
         messages = messages_of(
             records, self.context.reject, lower_case=self.lower_case, follows_marks=follows_marks
         )
         self._writer.write(oldest_partition_first(messages))
 
+    @property
+    def _deletes(self) -> bool:
+        return self.deletes is not False
+
     def _has_row_for_key(self) -> bool:
         return self.key_from not in ("offset", "none")
 
     def _deletes_rows(self) -> bool:
-        return self.deletes and self._has_row_for_key()
+        return self._deletes and self._has_row_for_key()
 
     def _has_rows_to_delete(self, topic: str) -> bool:
         return self._deletes_rows() and self._writer.has_rows_by_key(topic)
@@ -223,7 +218,7 @@ class SqlSink(Sink, ABC):
         keep_nanoseconds(changes, table.types if table else ())
         topic = messages[0].place[0]
         if self._finds_key:
-            keyed = messages if self.deletes else [one for one in messages if one.has_row]
+            keyed = messages if self._deletes else [one for one in messages if one.has_row]
             name_keys(keyed, table, lambda: self.context._is_compacted(topic))
         edits: list[Edit] = []
         for message in messages:
@@ -305,7 +300,7 @@ class SqlSink(Sink, ABC):
     def _edits(
         self, change: Change, place: tuple[str, int, int], table: Table | None
     ) -> Iterator[Edit]:
-        if change.row is None and not (self.deletes and (change.before or change.key is not None)):
+        if change.row is None and not (self._deletes and (change.before or change.key is not None)):
             return
         key = self._key_of(change, place, self._primary_key(change, table))
         if self.key and (change.operation == "update" or change.has_named_key):

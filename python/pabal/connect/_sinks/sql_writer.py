@@ -9,11 +9,10 @@ from functools import partial
 from itertools import groupby
 
 from pabal._protocol.records import TopicPartition
-from pabal._rows.json_values import from_json, to_json
 from pabal.connect._api import ConfigError, Context
 from pabal.connect._sinks.cascades import Cascades
 from pabal.connect._sinks.database import Cause, Database, Name, Table
-from pabal.connect._sinks.earlier_formats import Upgrade
+from pabal.connect._sinks.earlier_formats import refuse_clearing, refuse_marks
 from pabal.connect._sinks.edits import Edit, Identity, apply, clear_missing
 from pabal.connect._sinks.evolution import fold
 from pabal.connect._sinks.key_changes import KeyHistory, count_before_change, named, newest_key
@@ -51,7 +50,8 @@ class SqlWriter:
     replaces_rows: bool  # A field that a record lacks is cleared.
     may_create: bool
     may_alter: bool
-    upgrade: Upgrade
+    has_partial_updates_setting: bool
+    has_deletes_setting: bool
 
     def __post_init__(self) -> None:
         self._table = OffsetTable(self.database, self.context.log)
@@ -62,6 +62,7 @@ class SqlWriter:
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
         self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
         self._sent: dict[str, set[str]] = {}  # `Stored.sent_columns` by topic.
+        self._has_merged = False  # `Stored.has_merged` of any offset of the connector.
         self._program_keys = ProgramKeys(self.context._superseded, self._rekey)
         self._cascades = Cascades(self.database, self._table, self._topics_of)
 
@@ -73,24 +74,12 @@ class SqlWriter:
                 "that their records drop; have its owner add it as text, or set "
                 "partial_updates=True"
             )
-        stored = self._upgraded(self._table.of_connector(self.context.name))
+        stored = self._table.of_connector(self.context.name)
+        self._has_merged = any(one.has_merged for one in stored.values())
         self._offsets.update({at: stored.get(at) for at in partitions})
         for at, one in stored.items():
-            self._sent.setdefault(at.topic, set()).update(from_json(one.sent_columns or "[]"))
+            self._sent.setdefault(at.topic, set()).update(one.sent)
         return {at: stored[at].next_offset for at in partitions if at in stored}
-
-    def _upgraded(self, stored: dict[TopicPartition, Stored]) -> dict[TopicPartition, Stored]:
-        """Return the offsets, after giving ``sent_columns`` to those of earlier formats."""
-        topics = {at.topic for at, one in stored.items() if one.sent_columns is None}
-        if not (topics := topics & self.context.topic_ids.keys() - self._sent.keys()):
-            return stored
-        tables = {topic: self.database.describe(self.table_of(topic)) for topic in sorted(topics)}
-        sent = self.upgrade.sent_columns(tables)
-        if self._table.has("sent_columns"):
-            with self.database.transaction():
-                for topic, columns in sent.items():
-                    self._table.set_sent_columns(self.context.name, topic, to_json(sorted(columns)))
-        return self._table.of_connector(self.context.name)
 
     def knows_topic(self, at: TopicPartition) -> bool | None:
         """See `Sink.knows_topic`."""
@@ -325,7 +314,10 @@ class SqlWriter:
             is_change = message.changes[-1].operation and self.mode != "insert"
             if is_change and self._are_others_behind(message, message.timestamp + 1):
                 self._wait(message, f"a row of another partition: {reason}")
-            reason += self._collation_hint(message)
+            reason += (hint := self._collation_hint(message))
+            is_plain = self.follows_keys and message.changes[-1].operation is None
+            if hint and is_plain and self._has_merged and self.mode == "upsert":
+                raise Blocked([message.partition], reason)  # The sink used to merge such rows.
         self.context.reject(message.place, reason)
         self._commit([Message(message.place, [])])
 
@@ -372,8 +364,10 @@ class SqlWriter:
                 table = described.get(name) or self.database.describe(name)
                 for _, of_topic in groupby(run, lambda message: message.place[0]):
                     table, edits = self.prepare(name, table, part := list(of_topic))
+                    if self._has_merged and not self.has_deletes_setting and edits:
+                        refuse_marks(part, self.context._superseded)
                     if table and self.replaces_rows:
-                        clear_missing(table, edits, self._sent.setdefault(part[0].place[0], set()))
+                        self._replace_rows(part[0].place[0], table, edits)
                     prepared.append((part, name, edits))
                 tables[name] = table
         offsets = self._offsets_after(messages)
@@ -392,6 +386,13 @@ class SqlWriter:
                     if any(edit.is_delete for edit in edits):
                         offsets |= self._note_if_empty(table, offsets)
         self._offsets.update(offsets)
+
+    def _replace_rows(self, topic: str, table: Table, edits: Sequence[Edit]) -> None:
+        sent = self._sent.setdefault(topic, set())
+        if self._has_merged and not self.has_partial_updates_setting:
+            refuse_clearing(self.database, table, edits, sent)
+        else:
+            clear_missing(table, edits, sent)
 
     def _with_least_rows(
         self, offsets: Mapping[TopicPartition, Stored], messages: Sequence[Message]
@@ -460,10 +461,10 @@ class SqlWriter:
         return offsets
 
     def _new(self, at: TopicPartition, offset: int) -> Stored:
-        sent = to_json(sorted(self._sent.get(at.topic, ())))
+        sent = self._sent.get(at.topic, ())
         with blocking([at]):
             table = ".".join(self.table_of(at.topic))
-            return Stored(offset, self._id(at), table, sent_columns=sent)
+            return Stored(offset, self._id(at), table).with_sent(sent, has_merged=self._has_merged)
 
     def _swap(self, offsets: Mapping[TopicPartition, Stored]) -> None:
         for at in sorted(offsets):  # One order of locks avoids deadlocks.

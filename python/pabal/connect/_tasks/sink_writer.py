@@ -14,7 +14,6 @@ from pabal._client.consuming.consumer import Consumer
 from pabal._client.dead_letters.final_error import FinalError
 from pabal._client.producing.producer import Producer
 from pabal._protocol.records import Record, TopicPartition
-from pabal._rows.topic_types import records_at_ends
 from pabal.connect._api import ConfigError, RecordOrPlace, Rejected, Sink, require
 from pabal.connect._tasks.added_partitions import AddedPartitions
 from pabal.connect._tasks.backlog import Backlog
@@ -83,7 +82,6 @@ class Writer:
             _superseded=self._superseded,
             _require_one_table=self._order.require_one_table,
             _is_compacted=self._is_compacted,
-            _records_at_ends=self._records_at_ends,
             _own_topics=self._order.own_topics,
             _has_other_tasks=len(task.entry.tasks) > 1,
         )
@@ -231,14 +229,6 @@ class Writer:
         except TopicAuthorizationFailedError:
             return None
         return "compact" in str(config["cleanup.policy"].value)
-
-    def _records_at_ends(self, topic: str, count: int) -> list[ConnectRecord]:
-        records = records_at_ends(self._task.storage.clients, topic, count)
-        results: list[ConnectRecord] = []
-        for record in sorted(records, key=lambda one: (one.timestamp or 0, one.offset)):
-            with contextlib.suppress(Rejected):
-                results += self._results_of(record)
-        return results
 
     def _superseded(self, at: TopicPartition, offsets: Sequence[int]) -> set[int]:
         clients, asked = self._task.storage.clients, set(offsets)

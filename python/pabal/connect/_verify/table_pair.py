@@ -26,7 +26,7 @@ class Pair:
         scanner = next((SCANNERS[kind] for kind in SCANNERS if isinstance(sink, kind)), None)
         if scanner is None:
             raise ConfigError(f"{type(sink).__name__} keeps no table of a database")
-        if not sink.deletes or sink.mode == "update" or sink.key_from in ("offset", "none"):
+        if sink.deletes is False or sink.mode == "update" or sink.key_from in ("offset", "none"):
             raise ConfigError("with its deletes, mode or key_from, the sink keeps no equal copy")
         self.original, self._sink, self._scanner, self._progress = original, sink, scanner, progress
         # The names of the columns in the sink's settings.
