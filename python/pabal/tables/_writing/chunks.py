@@ -95,6 +95,7 @@ class Recipe:
         self.topic = topic
         self.schemas = schemas or TopicSchemas(topic)
         self.source_registry: Registry | None = None  # That of a topic whose records are copied.
+        self.copies_bytes = False  # All rows are undecoded records, and no registry is involved.
         self.detects_exports = schemas is not None and value_serializer is None
         self._notices: set[str] = set()
         self.key = key
@@ -252,7 +253,7 @@ def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
     has_plain_key = len(recipe.key_fields) == 1 and recipe.has_usual_keys(0, "0")
     return RowRecords(
         values,
-        record_of=partial(_record, recipe),
+        record_of=partial(_unchanged_record if recipe.copies_bytes else _record, recipe),
         refuse=partial(_refuse, recipe),
         key_and_time_of=partial(_key_and_time, recipe),
         fields_for=None if recipe.value_serializer else _fields_for,
@@ -329,6 +330,14 @@ def _record(
         return value, key, moment, partition, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
         raise refusal(recipe, index, error) from error
+
+
+def _unchanged_record(
+    recipe: Recipe, _index: int, record: Record, _content: None, _json: None
+) -> tuple[bytes | None, bytes | None, int, int, Headers]:
+    """Return those of `_record`, for a recipe that `copies_bytes`."""
+    partition = recipe.places.partition_of(record, key := record.key)
+    return record.value, key, record.timestamp, partition, record.headers
 
 
 def _copied_key(recipe: Recipe, record: Row | Record) -> bytes | None:

@@ -68,6 +68,7 @@ class TopicWriter:
         if is_copy := isinstance(data, Scan):
             recipe.places.source, recipe.source_registry = data.source, data.options.get("registry")
             needs_rows = key or recipe.timestamp or key_serializer or value_serializer
+            recipe.copies_bytes = not (needs_rows or recipe.source_registry or self.registry)
             data = data.rows() if needs_rows else data.records()
         chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
         is_listed = isinstance(chunks, list)
