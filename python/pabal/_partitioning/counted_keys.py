@@ -38,6 +38,8 @@ def counts_in(data: Any) -> list[tuple[Any, int]] | None:
 
 def record_counts(numbers: list[Any], name_of: Callable[[int], str]) -> list[int]:
     """Return counts or shares as numbers of records. A missing one counts as 0."""
+    if set(map(type, numbers)) == {int} and min(numbers) >= 0 and float(max(numbers)) < math.inf:
+        return numbers
     numbers = [0 if one is None else one for one in numbers]
     for row, one in enumerate(numbers):
         if not (isinstance(one, Real | Decimal) and 0 <= float(one) < math.inf):
@@ -50,7 +52,8 @@ def record_counts(numbers: list[Any], name_of: Callable[[int], str]) -> list[int
 
 def _columns(data: Any) -> tuple[list[Any], list[Any]] | None:
     if isinstance(data, Mapping):
-        is_counted = isinstance(data, Counter) or all(map(_is_number, data.values()))
+        kinds = set(map(type, data.values()))
+        is_counted = isinstance(data, Counter) or all(map(_is_of_numbers, kinds))
         return (list(data), list(data.values())) if is_counted else None
     if is_instance(data, "pandas", "Series"):
         return (key_items(data.index, None), data.tolist()) if _has_counts(data) else None
@@ -117,5 +120,5 @@ def _looks_most_common(data: Any) -> bool:
     return is_falling and len({repr(key) for key, _ in data}) == len(data)
 
 
-def _is_number(value: object) -> bool:
-    return isinstance(value, Real) and not isinstance(value, bool)
+def _is_of_numbers(kind: type) -> bool:
+    return kind is not bool and issubclass(kind, Real)
