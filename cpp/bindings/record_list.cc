@@ -117,6 +117,12 @@ std::map<int, RecordList> records_by_partition(const RecordList& list) {
     return lists;
 }
 
+bool has_tombstones(const RecordList& list) {
+    bool is_found = false;
+    list.for_each([&](const SlicedRecord& record) { is_found |= record.parts.value_size < 0; });
+    return is_found;
+}
+
 py::object records_to_arrow(const RecordList& list) {
     std::vector<client::FetchedSlice> slices(list.slices().begin(), list.slices().end());
     std::ranges::stable_sort(slices, {},
@@ -160,6 +166,7 @@ void bind_record_list(py::module_& module) {
         .def_property_readonly("size_bytes", &RecordList::size_bytes)
         .def("first", [](const RecordList& list) { return record_at_end(list, false); })
         .def("last", [](const RecordList& list) { return record_at_end(list, true); })
+        .def("has_tombstones", &has_tombstones)
         .def("take", &RecordList::take)
         .def("extend",
              [](RecordList& list, const RecordList& more) {

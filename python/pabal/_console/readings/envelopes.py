@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from pabal._core import FilteringSieve, RecordList
+from pabal._core import RecordList
 from pabal._protocol.records import Record
 from pabal._rows.changes import DELETE, OPERATION, Message
 from pabal._rows.connect_json import has_schema
@@ -16,9 +16,8 @@ from pabal._rows.decoding import is_debezium
 from pabal._rows.json_values import from_json, to_json
 from pabal._rows.unwrapping import Unwrapper, replaced, with_message
 from pabal.registry._client import RegistryClient, RegistryError
-from pabal.tables._search.declarations import Declarations
 from pabal.tables._search.decoding import decoder_for
-from pabal.tables._search.filled_deletes import DELETE_MARK, IS_DELETE, with_marks
+from pabal.tables._search.filled_deletes import DELETE_MARK, with_marks
 from pabal.tables._search.language import parse
 from pabal.tables._search.terms import paths_in
 from pabal.tables._search.topic_search import Rewritten
@@ -37,7 +36,6 @@ class Lens:
     def __init__(self, topic: str, registry: RegistryClient | None, changes: str = "") -> None:
         self.decoder = decoder_for(topic, registry)
         self._unwrapper = None if changes else Unwrapper(registry)
-        self._deletes = FilteringSieve(IS_DELETE, False, [], Declarations([], topic, None, False))
 
     def shown(self, record: Record) -> Record:
         """Return a record as a table shows it."""
@@ -63,9 +61,7 @@ class Lens:
 
     def _fill_deletes(self, records: RecordList) -> RecordList:
         """Give each delete the fields of its key, so that ``id == 3`` finds a row's end too."""
-        if not self._deletes.among(records):  # The core tells that much faster.
-            return records
-        return _rewritten(self._filled, records)
+        return _rewritten(self._filled, records) if records.has_tombstones() else records
 
     def _filled(self, record: Record) -> Message | None:
         if record.value is not None:

@@ -14,10 +14,10 @@ from pabal.tables._search.terms import (
     paths_in,
 )
 
-__all__ = ["DELETE_MARK", "IS_DELETE", "with_marks"]
+__all__ = ["DELETE_MARK", "with_marks"]
 
 DELETE_MARK = "pabal.console.delete"  # A header that only a filter sees.
-IS_DELETE = call("is_null", VALUE)
+_IS_DELETE = call("is_null", VALUE)
 _IS_FILLED = optional(call("has_header", value=DELETE_MARK.encode()))
 
 
@@ -26,7 +26,7 @@ def with_marks(term: Term) -> Term:
 
     Otherwise ``city != "Seoul"`` would find the deletes of the rows in Seoul.
     """
-    if term == IS_DELETE:
+    if term == _IS_DELETE:
         return any_of([term, _IS_FILLED])
     term = replace(term, _arguments=tuple(map(with_marks, term._arguments)))
     if term._function == "is_null" and paths_in(term):
