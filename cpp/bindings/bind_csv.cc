@@ -15,6 +15,7 @@
 #include "bindings/released.h"
 #include "columns/csv_block.h"
 #include "columns/json_lines.h"
+#include "columns/member_kinds.h"
 
 namespace py = pybind11;
 
@@ -64,6 +65,25 @@ py::list csv_column(const columns::CsvBlock& block, std::size_t column) {
     return cells;
 }
 
+// Calls `visit` with each compact object in lines, and its line. Returns false if it refuses a
+// line.
+template <class Visit>
+bool for_each_object(std::string_view lines, columns::JsonCompactor* compactor, Visit visit) {
+    const Released released;
+    const bool has_returns = lines.find('\r') != lines.npos;
+    while (!lines.empty()) {
+        const std::size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
+        std::string_view line = lines.substr(0, size);
+        lines.remove_prefix(size);
+        while (line.ends_with('\n') || line.ends_with('\r')) line.remove_suffix(1);
+        const auto object = compactor->compact(line);
+        // A carriage return ends a line too.
+        if (!object || (has_returns && line.find('\r') != line.npos)) return false;
+        if (!object->empty()) visit(*object, line);
+    }
+    return true;
+}
+
 // Returns the first objects in lines, and none for a blank one. Returns nothing if it refuses any
 // line.
 std::optional<py::list> json_objects(std::string_view lines, std::vector<std::string> required,
@@ -71,29 +91,34 @@ std::optional<py::list> json_objects(std::string_view lines, std::vector<std::st
     std::vector<std::string_view> found;
     std::string changed;
     changed.reserve(lines.size());  // No object grows, so the views into this stay valid.
-    {
-        const Released released;
-        columns::JsonCompactor compactor(std::move(required));
-        const bool has_returns = lines.find('\r') != lines.npos;
-        while (!lines.empty()) {
-            const std::size_t size = std::min(lines.find('\n'), lines.size() - 1) + 1;
-            std::string_view line = lines.substr(0, size);
-            lines.remove_prefix(size);
-            while (line.ends_with('\n') || line.ends_with('\r')) line.remove_suffix(1);
-            const auto object = compactor.compact(line);
-            // A carriage return ends a line too.
-            if (!object || (has_returns && line.find('\r') != line.npos)) return std::nullopt;
-            if (object->empty() || found.size() == most) continue;
-            const bool is_unchanged = object->data() == line.data();
-            found.emplace_back(is_unchanged ? line.data() : changed.data() + changed.size(),
-                               object->size());
-            if (!is_unchanged) changed += *object;
-        }
-    }
+    columns::JsonCompactor compactor(std::move(required));
+    const auto add = [&](std::string_view object, std::string_view line) {
+        if (found.size() == most) return;
+        const bool is_unchanged = object.data() == line.data();
+        found.emplace_back(is_unchanged ? line.data() : changed.data() + changed.size(),
+                           object.size());
+        if (!is_unchanged) changed += object;
+    };
+    if (!for_each_object(lines, &compactor, add)) return std::nullopt;
     py::list objects(found.size());
     for (Py_ssize_t at = 0; const std::string_view object : found)
         PyList_SET_ITEM(objects.ptr(), at++, py::bytes(object).release().ptr());
     return objects;
+}
+
+// Returns the number of `json_objects`, and those that show a new name or kind of value.
+std::optional<std::pair<std::size_t, std::vector<std::string>>> json_examples(
+    std::string_view lines) {
+    std::size_t count = 0;
+    std::vector<std::string> examples;
+    columns::JsonCompactor compactor({});
+    columns::MemberKinds kinds;
+    const auto add = [&](std::string_view object, std::string_view) {
+        ++count;
+        if (kinds.add(compactor)) examples.emplace_back(object);
+    };
+    if (!for_each_object(lines, &compactor, add)) return std::nullopt;
+    return std::pair(count, std::move(examples));
 }
 
 bool is_text_or_integer(std::string_view json) {
@@ -164,6 +189,7 @@ void bind_csv(py::module_& module) {
         .def("json", &csv_as_json);
     module.def("json_objects", &json_objects, py::arg("lines"), py::arg("required"), py::pos_only(),
                py::arg("most") = SIZE_MAX);
+    module.def("json_examples", &json_examples);
     module.def("json_members", &json_members);
 }
 

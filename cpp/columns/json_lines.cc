@@ -21,10 +21,13 @@ std::optional<std::string_view> JsonCompactor::compact(std::string_view line) {
     cursor_.reset(line);
     changed_.clear();
     names_.clear();
+    values_.clear();
+    arena_.clear();
     unchanged_ = cursor_.position();
     if ((peek() == '{' && !pass_object(1)) || peek() != 0 || !cursor_.finish()) return std::nullopt;
-    if (changed_.empty()) return cursor_.text_since(unchanged_);
-    return changed_ += cursor_.text_since(unchanged_);
+    result_ = cursor_.text_since(unchanged_);
+    if (!changed_.empty()) result_ = changed_ += result_;
+    return result_;
 }
 
 void JsonCompactor::drop_since(const char* position) {
@@ -97,7 +100,10 @@ bool JsonCompactor::pass_object(int depth) {
     if (peek() != '}') {
         do {
             if (peek() != '"' || !pass_string(&names_.emplace_back())) return false;
-            if (!pass(':') || !pass_value(depth)) return false;
+            if (!pass(':')) return false;
+            const std::size_t start = size_so_far();
+            if (!pass_value(depth)) return false;
+            if (depth == 1) values_.emplace_back(start, size_so_far());
         } while (pass(','));
     }
     const auto is_there = [this](std::string_view name) {
@@ -105,7 +111,7 @@ bool JsonCompactor::pass_object(int depth) {
     };
     if (depth == 1 && !std::ranges::all_of(required_, is_there)) return false;
     if (has_repeated_name(first)) return false;
-    names_.resize(first);
+    if (depth > 1) names_.resize(first);
     return pass('}');
 }
 

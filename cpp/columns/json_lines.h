@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "columns/arena.h"
@@ -23,6 +24,13 @@ public:
     // repeated names, half a surrogate pair, and numbers that a real may not hold.
     std::optional<std::string_view> compact(std::string_view line);
 
+    // The members of the object that `compact` has just returned. A value is compact JSON.
+    std::size_t member_count() const { return values_.size(); }
+    std::string_view name(std::size_t member) const { return names_[member]; }
+    std::string_view value(std::size_t member) const {
+        return {result_.data() + values_[member].first, result_.data() + values_[member].second};
+    }
+
 private:
     bool pass_value(int depth);
     bool pass_object(int depth);
@@ -35,6 +43,9 @@ private:
     // Drops what the cursor has passed since a position.
     void drop_since(const char* position);
     bool has_repeated_name(std::size_t first);
+    std::size_t size_so_far() const {
+        return changed_.size() + cursor_.text_since(unchanged_).size();
+    }
 
     std::vector<std::string> required_;
     JsonCursor cursor_;
@@ -42,8 +53,10 @@ private:
     // The result so far is `changed_`, and then the line from `unchanged_` on.
     std::string changed_;
     const char* unchanged_ = nullptr;
-    std::vector<std::string_view> names_;  // Of the objects that are open.
+    std::string_view result_;
+    std::vector<std::string_view> names_;  // Of the outermost object, and of those that are open.
     std::vector<std::size_t> slots_;       // A hash table of indexes into `names_`.
+    std::vector<std::pair<std::size_t, std::size_t>> values_;  // Their ranges in the result.
 };
 
 // Returns the text of a member of a compact object, or nothing. `label` is like `"name":`.

@@ -5,9 +5,13 @@ import random
 
 import pytest
 
+from pabal import _core
+from pabal._rows.json_values import from_json
 from pabal.connect import CsvSource, JsonLinesSource
 from pabal.connect._sources import row_batches
+from pabal.tables._files.file_rows import JsonRows
 from python.connect.reading import Reader
+from support.seed import SEED
 
 CELLS = [
     ["1", "-20", "300", "", "NA"],
@@ -122,3 +126,28 @@ def test_a_row_with_very_many_nulls_is_recognized_in_a_file_that_is_saved_again(
     assert len(reader.read()) == 1
     path.write_bytes(row.encode() + b'\r\n{"id":2}\r\n')
     assert [record.value for record in reader.read()] == [{"id": 2}]
+
+
+def random_number(rng):
+    digits = "".join(rng.choices("0123456789", k=rng.choice([1, 14, 15, 16, 17, 18, 19, 30])))
+    real = rng.random() * 10.0 ** rng.randint(-120, 90)
+    integer = rng.choice([2**53, 2**60, 2**63, 10**18]) + rng.randint(-1, 1)
+    fractions = [repr(real), f"{real:.17g}", f"{real:.25e}", f"0.{digits}", f"1.{digits}E-7"]
+    return rng.choice(["", "-"]) + rng.choice([*fractions, "1e-400", str(integer), f"1{digits}"])
+
+
+def test_the_examples_of_a_block_show_the_types_of_all_its_rows():
+    rng = random.Random(SEED)
+    for _ in range(3000):
+        values = [random_number(rng) if rng.random() < 0.9 else rng.choice(VALUES) for _ in "abc"]
+        lines = [f'{{"{rng.choice("aab")}":{rng.choice(values)}}}' for _ in range(8)]
+        count, examples = _core.json_examples("\n".join(lines).encode())
+        of_all, of_examples = JsonRows({}), JsonRows({})
+        of_all.observe(list(map(from_json, lines)))
+        of_examples.observe(list(map(from_json, examples)))
+        assert (count, [*of_examples.kinds().items()]) == (8, [*of_all.kinds().items()]), lines
+
+
+def test_rows_of_the_same_kinds_have_one_example():
+    lines = b'{"a": 1, "b": "x"}\n{"b":"y","a":2}\n\n{"a":0.5}\n{"a":0.30000000000000004}\n'
+    assert _core.json_examples(lines) == (4, ['{"a":1,"b":"x"}', '{"a":0.5}'])

@@ -165,7 +165,7 @@ class FollowedFile:
 
     def _observe(self, table: FileRows, reader: LineReader, is_complete: bool) -> Iterator[None]:
         reader.seek(self._observed)
-        for batch in batches_of(table, reader, is_complete=is_complete):
+        for batch in batches_of(table, reader, is_complete=is_complete, only_types=True):
             batch.observe()
             self._observed = batch.end
             yield None

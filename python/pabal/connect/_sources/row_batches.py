@@ -18,6 +18,7 @@ from pabal.tables._files.csv_blocks import block_fields, check_rows, observe_blo
 from pabal.tables._files.csv_rows import CsvRows
 from pabal.tables._files.file_rows import BadRow, FileRows, written
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, Place
+from pabal.tables._files.working_ahead import map_ahead
 
 _BATCH_ROWS = 2000
 _BATCH_BYTES = 1 << 19
@@ -84,19 +85,26 @@ class _Block(Batch):
         return super().records(types, key, bad)
 
 
+class _JsonExamples(Batch):
+    """Only those rows of a block that show its types."""
+
+    def __init__(self, table: FileRows, text: bytes, start: Place, end: Place) -> None:
+        count, examples = _core.json_examples(text) or (0, [])
+        lines = _numbers(count, text, start.line, end.line, _no_quotes)
+        super().__init__(table, list(map(from_json, examples)), lines, end)
+
+
 class _JsonBlock(_Block):
-    def __init__(self, table: FileRows, texts: list[bytes], end: Place) -> None:
-        objects = _core.json_objects(b"".join(texts), []) or []
-        super().__init__(table, objects, _numbers(len(objects), texts, end, lambda text: 0), end)
+    def __init__(self, table: FileRows, text: bytes, start: Place, end: Place) -> None:
+        objects = _core.json_objects(text, []) or []
+        lines = _numbers(len(objects), text, start.line, end.line, _no_quotes)
+        super().__init__(table, objects, lines, end)
 
     def rows(self) -> Iterator[Any]:
         return map(from_json, self._rows)
 
     def text(self) -> bytes:
         return _joined(self._rows)
-
-    def observe(self) -> None:
-        self.table.observe(from_json(b"[%b]" % b",".join(self._rows)))
 
     def objects(self, types: Mapping[str, str], key: Sequence[str] = ()) -> list[Any]:
         labels = [f"{to_json(name)}:" for name in dict.fromkeys(key)]
@@ -106,16 +114,17 @@ class _JsonBlock(_Block):
 class _CsvBlock(_Block):
     table: CsvRows
 
-    def __init__(self, table: CsvRows, texts: list[bytes], reader: LineReader) -> None:
+    def __init__(self, table: CsvRows, text: bytes, start: Place, reader: LineReader) -> None:
         end, self._reader = reader.place, reader
-        last_header_line = table.layout.last_header_line if table.layout else 0
-        header_count = max(0, last_header_line - (end.line - len(texts)))
-        b"".join(texts[:header_count]).decode()  # Refuses another encoding.
-        text = b"".join(texts := texts[header_count:])
+        before = max(start.line, table.layout.last_header_line if table.layout else 0)
+        if header_count := before - start.line:
+            texts = text.splitlines(keepends=True)
+            b"".join(texts[:header_count]).decode()  # Refuses another encoding.
+            text = b"".join(texts[header_count:])
         self._block = split_block(table, text)
         self._cells = split_block(table, text, []) if table.null_values else self._block
-        lines = _numbers(len(self._cells.column(0)), texts, end, _quote_count)
-        if len(lines) < len(texts) and len(text) > reader.max_line_bytes:
+        lines = _numbers(len(self._cells.column(0)), text, before, end.line, _quote_count)
+        if len(lines) < end.line - before and len(text) > reader.max_line_bytes:
             raise ValueError("a row of several lines may be too long")
         super().__init__(table, [], lines, end)
         check_rows(table, reader, self._block)
@@ -141,26 +150,40 @@ def _quote_count(text: bytes) -> int:
     return text.count(b'"')
 
 
+def _no_quotes(_text: bytes) -> int:
+    """No quote continues a row of JSON in the next line."""
+    return 0
+
+
 def _numbers(
-    row_count: int, texts: list[bytes], end: Place, quote_count: Callable[[bytes], int]
+    row_count: int, text: bytes, before: int, last: int, quote_count: Callable[[bytes], int]
 ) -> Sequence[int]:
     """Return the numbers of the lines that end rows, of which the last line has to be one."""
-    numbers: Sequence[int] = range(end.line - len(texts) + 1, end.line + 1)
-    if row_count != len(texts):
+    numbers: Sequence[int] = range(before + 1, last + 1)
+    if row_count != len(numbers):
+        texts = text.splitlines()
         lines = zip(numbers, texts, accumulate(map(quote_count, texts)), strict=True)
-        numbers = [number for number, text, quotes in lines if text.strip() and not quotes % 2]
-    if not row_count or len(numbers) != row_count or numbers[-1] != end.line:
+        numbers = [number for number, line, quotes in lines if line.strip() and not quotes % 2]
+    if not row_count or len(numbers) != row_count or numbers[-1] != last:
         raise ValueError("a line is not part of a row")
     return numbers
 
 
 def batches_of(
-    table: FileRows, reader: LineReader, *, is_complete: bool, end: float = math.inf
+    table: FileRows,
+    reader: LineReader,
+    *,
+    is_complete: bool,
+    end: float = math.inf,
+    only_types: bool = False,
 ) -> Iterator[Batch]:
-    """Yield the rows from the reader's place on, until one reaches the position ``end``."""
+    """Yield the rows from the reader's place on, until one reaches the position ``end``.
+
+    With ``only_types``, a batch may leave out the rows that `Batch.observe` does not need.
+    """
     place, is_read = reader.place, False
     with suppress(ValueError, *READ_ERRORS):  # Reading by rows raises it after the earlier ones.
-        for block in _blocks(table, reader, end):
+        for block in _blocks(table, reader, end, only_types):
             yield block
             place = block.end
         is_read = reader.place == place  # Then a compressed file need not be unpacked again.
@@ -170,22 +193,36 @@ def batches_of(
         yield from _row_batches(table, reader, is_complete, end)
 
 
-def _blocks(table: FileRows, reader: LineReader, end: float) -> Iterator[_Block]:
-    parts = reader.values(is_complete=False, keeps_ends=True)
-    while (start := reader.place.position) < end:
+def _blocks(table: FileRows, reader: LineReader, end: float, only_types: bool) -> Iterator[Batch]:
+    if isinstance(table, CsvRows):  # Its checks use the reader, which therefore cannot read ahead.
+        texts = _texts(reader, end, _quote_count)
+        return (_CsvBlock(table, text, start, reader) for text, start, _ in texts)
+    block = _JsonExamples if only_types else _JsonBlock
+    return map_ahead(lambda part: block(table, *part), _texts(reader, end, _no_quotes))
+
+
+def _texts(
+    reader: LineReader, end: float, quote_count: Callable[[bytes], int]
+) -> Iterator[tuple[bytes, Place, Place]]:
+    """Yield the lines for each block, with the places before and after them."""
+    parts = reader.joined_lines(is_complete=False)
+    while (start := reader.place).position < end:
         texts, quotes = list[bytes](), 0
         for part in parts:
-            texts += part
-            quotes += _quote_count(b"".join(part)) if isinstance(table, CsvRows) else 0
-            may_end = texts[-1].strip() and not quotes % 2
-            if reader.place.position >= min(start + _BATCH_BYTES * (1 if may_end else 8), end):
+            texts.append(part)
+            quotes += quote_count(part)
+            may_end = not _ends_blank(part) and not quotes % 2
+            most_bytes = _BATCH_BYTES * (1 if may_end else 8)
+            if reader.place.position >= min(start.position + most_bytes, end):
                 break
         if not texts or reader.place.position > end:
             return
-        if isinstance(table, CsvRows):
-            yield _CsvBlock(table, texts, reader)
-        else:
-            yield _JsonBlock(table, texts, reader.place)
+        yield b"".join(texts), start, reader.place
+
+
+def _ends_blank(text: bytes) -> bool:
+    content = text.rstrip()
+    return not content or len(text[len(content) :].splitlines()) > 1
 
 
 def _row_batches(

@@ -119,6 +119,11 @@ def _encoding_of(head: bytes, named: str | None) -> tuple[str, bytes]:
     return name, b""
 
 
+def _line_count(text: bytes) -> int:
+    bare_returns = text.count(b"\r") - text.count(b"\r\n") if b"\r" in text else 0
+    return text.count(b"\n") + bare_returns + (not text.endswith((b"\n", b"\r")))
+
+
 class LineReader:
     """Splits a file at LF, CRLF and CR, and knows the place after the last line that it gave.
 
@@ -237,25 +242,26 @@ class LineReader:
         if any(held):
             yield b"".join(held)
 
-    def values(
-        self, *, is_complete: bool = True, keeps_ends: bool = False
-    ) -> Iterator[list[bytes]]:
+    def values(self, *, is_complete: bool = True) -> Iterator[list[bytes]]:
         """Yield the `value` of as many lines as have arrived, which is faster than one by one."""
+        return map(bytes.splitlines, self.joined_lines(is_complete=is_complete))
+
+    def joined_lines(self, *, is_complete: bool = True) -> Iterator[bytes]:
+        """Yield the same lines with their ends, as one text."""
         for block in self._blocks(is_complete, is_joined=self.encoding == "utf-8"):
-            values: list[bytes] = []
             if self.encoding == "utf-8":
-                values = (data := b"".join(block)).splitlines(keeps_ends)
+                text = data = b"".join(block)
+                count = _line_count(text)
             else:
+                lines: list[bytes] = []
                 with suppress(WrongEncoding):  # The lines before it come first.
-                    values += (
-                        self.text(one).encode() if keeps_ends else self.value(one) for one in block
-                    )
-                data = b"".join(block[: len(values)])
+                    lines += (self.text(one).encode() for one in block)
+                text, data, count = b"".join(lines), b"".join(block[: len(lines)]), len(lines)
             self._position += len(data)
-            self.line += (count := len(values))
+            self.line += count
             self._checksum = zlib.crc32(data, self._checksum)
-            if values:
-                yield values
+            if count:
+                yield text
             if count < len(block):
                 raise WrongEncoding(self.line + 1, self.encoding)
 
