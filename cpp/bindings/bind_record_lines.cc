@@ -1,7 +1,9 @@
-// The lines of `pabal consume`. python/pabal/_cli/record_lines.py turns a template into fields,
-// and writes those that are not written here.
+// The lines of `pabal consume` and of the sink for CSV. python/pabal/_cli/record_lines.py turns a
+// template into fields, and writes those that are not written here. Likewise,
+// python/pabal/connect/_sinks/text_files.py reads each record that is more than a plain row.
 #include <pybind11/stl.h>
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -16,6 +18,8 @@
 #include "bindings/bind.h"
 #include "bindings/record_list.h"
 #include "bindings/record_object.h"
+#include "columns/csv_lines.h"
+#include "columns/json_lines.h"
 #include "columns/json_syntax.h"
 #include "columns/numbers.h"
 #include "wire/utf8.h"
@@ -166,9 +170,61 @@ py::list record_lines(
     return lines;
 }
 
+using ChosenHeaders = std::vector<std::pair<std::string_view, PrintedPart>>;
+
+void choose_headers(const client::FetchedBatch& batch, const client::RecordParts& parts,
+                    const std::vector<std::string>& names, ChosenHeaders* chosen) {
+    chosen->clear();
+    client::for_each_header(parts, batch.records.end(),
+                            [&](auto* data, auto size, auto* value, auto value_size) {
+                                const auto name = printed_part(data, size).value_or("");
+                                if (std::ranges::find(names, name) != names.end())
+                                    chosen->emplace_back(name, printed_part(value, value_size));
+                            });
+}
+
+// Adds the records after a fetched one, and returns their number. It stops at a record that has
+// another partition, other values of these headers or one of the markers, or does not fit.
+std::size_t add_alike(columns::CsvLines& lines, const py::list& records, std::size_t example,
+                      const std::vector<std::string>& headers,
+                      const std::vector<std::string>& markers,
+                      const std::vector<std::string>& names,
+                      const std::vector<std::string>& variants) {
+    const auto [first_batch, first] = record_parts(records[example]);
+    if (first.value_size < 0) return 0;  // The parts of a record that Python has built are empty.
+    ChosenHeaders wanted;
+    ChosenHeaders found;
+    choose_headers(*first_batch, first, headers, &wanted);
+    lines.set_columns(names, variants);
+    columns::JsonCompactor compactor({});
+    std::size_t at = example + 1;
+    for (; at < records.size(); ++at) {
+        const auto [batch, parts] =
+            record_parts(PyList_GET_ITEM(records.ptr(), static_cast<Py_ssize_t>(at)));
+        const bool is_same_place =
+            batch->partition == first_batch->partition && *batch->topic == *first_batch->topic;
+        choose_headers(*batch, parts, headers, &found);
+        if (!is_same_place || found != wanted) break;
+        const auto row =
+            compactor.compact(printed_part(parts.value, parts.value_size).value_or(""));
+        const auto is_in_row = [&](std::string_view marker) { return row->contains(marker); };
+        if (!row || std::ranges::any_of(markers, is_in_row) || !lines.add_object(compactor)) break;
+    }
+    return at - example - 1;
+}
+
 }  // namespace
 
 void bind_record_lines(py::module_& module) {
+    using columns::CsvLines;
+    py::class_<CsvLines>(module, "CsvLines")
+        .def(py::init<std::string>())
+        .def("__len__", &CsvLines::size)
+        .def("add", &CsvLines::add)
+        .def("add_alike", &add_alike)
+        .def("file", [](const CsvLines& lines, const CsvLines::Cells& header) {
+            return py::bytes(lines.file(header));
+        });
     module.def("record_lines", &record_lines);
 }
 

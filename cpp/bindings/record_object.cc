@@ -220,6 +220,25 @@ PyObject* deserialized_record(PyObject* both, PyObject* record) {
     });
 }
 
+// Returns the size of the keys, values and headers of fetched records.
+std::size_t content_bytes(const py::list& records) {
+    std::size_t total = 0;
+    const auto add = [&total](std::int32_t size) {
+        if (size > 0) total += static_cast<std::size_t>(size);
+    };
+    for (const py::handle record : records) {
+        const auto [batch, parts] = record_parts(record);
+        add(parts.key_size);
+        add(parts.value_size);
+        for_each_header(parts, batch->records.end(),
+                        [&](auto*, auto name_size, auto*, auto value_size) {
+                            add(name_size);
+                            add(value_size);
+                        });
+    }
+    return total;
+}
+
 }  // namespace
 
 void append_records(const client::FetchedSlice& slice, const Deserializers& deserializers,
@@ -295,6 +314,7 @@ void bind_record(py::module_& module) {
     record_type = reinterpret_cast<PyTypeObject*>(type);
     module.attr("Record") = py::reinterpret_steal<py::object>(type);
     Py_INCREF(type);  // Never freed, because `append_records` uses it.
+    module.def("content_bytes", &content_bytes);
 }
 
 }  // namespace pabal::bindings

@@ -10,37 +10,47 @@ from __future__ import annotations
 import csv
 import hashlib
 import io
-import re
 from abc import abstractmethod
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
+from pabal._core import CsvLines
 from pabal._protocol.records import Record, TopicPartition
 from pabal.connect._api import ConfigError
 from pabal.connect._sinks.files import FileSink
 from pabal.connect._sinks.targets import METADATA, blocking, without_metadata_names
 from pabal.connect._sinks.values import check_column_count, check_column_name
-from pabal._rows.changes import Change, Row
-from pabal._rows.decoding import NotARow, decode, key_text
-from pabal._rows.json_values import ExactNumber, to_json, to_text
+from pabal._rows.changes import BEFORE, OPERATION, UNCHANGED, Change, Row
+from pabal._rows.decoding import NotARow, decode, key_text, markers
+from pabal._rows.json_values import to_json, to_text
+from pabal._rows.layout import DESCRIBING, FRAME
 
-Line = TypeVar("Line")
+Lines = TypeVar("Lines", bound=Sized)
 
-_LITERALS = {int, float, ExactNumber, bool, type(None)}
+# The headers that decide how a value is read.
+_DECIDING = [OPERATION, BEFORE, UNCHANGED, *DESCRIBING - {FRAME}]
 
 
 @dataclass(kw_only=True)
-class _TextSink(FileSink, Generic[Line]):
+class _TextSink(FileSink, Generic[Lines]):
     metadata: bool = False
     batch_records: int = 100_000
 
     @abstractmethod
-    def line_of(self, record: Record) -> Line:
-        """Return a record's line, or raise a `ValueError`."""
+    def new_lines(self) -> Lines:
+        """Return an empty collection for the lines of a file."""
 
     @abstractmethod
-    def text_of(self, topic: str, lines: Sequence[Line]) -> bytes:
+    def add(self, lines: Lines, records: Sequence[Record], at: int) -> int:
+        """Add the line of ``records[at]``, or raise a `ValueError`.
+
+        It may add the records of that partition that come next too, and returns their number.
+        """
+
+    @abstractmethod
+    def text_of(self, topic: str, lines: Lines) -> bytes:
         """Return the content of a file."""
 
     def continue_after(self, topic: str, text: bytes) -> None:
@@ -68,17 +78,21 @@ class _TextSink(FileSink, Generic[Line]):
         return int(offset), topic_id
 
     def write(self, records: Sequence[Record]) -> None:
-        lines: dict[tuple[str, int], list[Line]] = {}
-        ends = {(record.topic, record.partition): record.offset + 1 for record in records}
-        for record in records:
+        lines: defaultdict[tuple[str, int], Lines] = defaultdict(self.new_lines)
+        ends: dict[tuple[str, int], int] = {}
+        at = 0
+        while at < len(records):
+            record = records[at]
+            place = record.topic, record.partition
             try:
-                line = self.line_of(record)
+                at += self.add(lines[place], records, at)
             except ValueError as error:
                 self.context.reject(record, str(error))
-            else:
-                lines.setdefault((record.topic, record.partition), []).append(line)
+            ends[place] = records[at].offset + 1
+            at += 1
         for place, group in lines.items():
-            self._add_text(TopicPartition(*place), self.text_of(place[0], group), ends[place])
+            if len(group):
+                self._add_text(TopicPartition(*place), self.text_of(place[0], group), ends[place])
 
     def _add_text(self, partition: TopicPartition, text: bytes, next_offset: int) -> None:
         offset_file = _offset_file(self.next_name(partition), text)
@@ -119,7 +133,7 @@ def _offset_file(name: str, text: bytes) -> str:
 
 
 @dataclass(kw_only=True)
-class JsonLinesSink(_TextSink[bytes]):
+class JsonLinesSink(_TextSink[list[bytes]]):
     """Writes topics into files with one JSON value per line, exactly once.
 
     docs/reference/connector-settings.md lists all its settings.
@@ -137,7 +151,14 @@ class JsonLinesSink(_TextSink[bytes]):
 
     suffix = ".jsonl"
 
-    def line_of(self, record: Record) -> bytes:
+    def new_lines(self) -> list[bytes]:
+        return []
+
+    def add(self, lines: list[bytes], records: Sequence[Record], at: int) -> int:
+        lines.append(self._line_of(records[at]))
+        return 0
+
+    def _line_of(self, record: Record) -> bytes:
         try:
             change = decode(record.key, record.value, record.headers, lazy_key=True)
         except NotARow:
@@ -150,12 +171,12 @@ class JsonLinesSink(_TextSink[bytes]):
                 to_json(change.row).encode()  # Half a surrogate pair makes readers refuse the file.
         return b" ".join(record.value.splitlines())
 
-    def text_of(self, topic: str, lines: Sequence[bytes]) -> bytes:
+    def text_of(self, topic: str, lines: list[bytes]) -> bytes:
         return b"\n".join([*lines, b""])
 
 
 @dataclass(kw_only=True)
-class CsvSink(_TextSink[Row]):
+class CsvSink(_TextSink[CsvLines]):
     """Writes topics into CSV files with a header line, exactly once.
 
     Null is an empty field, and an empty string is ``""``, as is the null of a single column. New
@@ -186,7 +207,6 @@ class CsvSink(_TextSink[Row]):
                 f"invalid delimiter {self.delimiter!r}: expected one character, "
                 "other than a quote or a line break"
             )
-        self._special = re.compile(f'["\r\n{re.escape(self.delimiter)}]')
         self._headers: dict[str, dict[str, None]] = {}  # The columns of each topic.
 
     def continue_after(self, topic: str, text: bytes) -> None:
@@ -194,25 +214,30 @@ class CsvSink(_TextSink[Row]):
         names = next(csv.reader(lines, delimiter=self.delimiter), [])
         self._add_columns(topic, dict.fromkeys(names))
 
-    def line_of(self, record: Record) -> Row:
+    def new_lines(self) -> CsvLines:
+        return CsvLines(self.delimiter)
+
+    def add(self, lines: CsvLines, records: Sequence[Record], at: int) -> int:
+        record = records[at]
         change = decode(record.key, record.value, record.headers, lazy_key=True)
         if not (row := self.row_of(record, change)):
             raise ValueError("the record has no fields")
-        for name, kind in change.types.items():
-            if kind == "variant" and isinstance(row.get(name), str):
+        for name in _variants(change.types):
+            if isinstance(row.get(name), str):
                 row = row | {name: to_json(row[name])}  # "1" must differ from 1.
         if change.row is None or b"\\u" in (record.value or b""):
             to_json(row).encode()  # Refuses half a surrogate pair.
         self._add_columns(record.topic, row)
-        return row
+        names = self._headers[record.topic]
+        lines.add([None if value is None else to_text(value) for value in map(row.get, names)])
+        is_plain = not (self.metadata or change.operation or change.unchanged or change.had_schema)
+        if not (is_plain and isinstance(record, Record) and isinstance(records, list)):
+            return 0
+        variants = _variants(change.layout.type_names)
+        return lines.add_alike(records, at, _DECIDING, markers(names, True), [*names], variants)
 
-    def text_of(self, topic: str, lines: Sequence[Row]) -> bytes:
-        names = self._headers[topic]
-        columns = [
-            self._cells([name]) + self._cells([row.get(name) for row in lines]) for name in names
-        ]
-        rows = map(self.delimiter.join, zip(*columns, strict=True))
-        return "\n".join([*(row or '""' for row in rows), ""]).encode()  # Readers skip empty lines.
+    def text_of(self, topic: str, lines: CsvLines) -> bytes:
+        return lines.file([*self._headers[topic]])
 
     def _add_columns(self, topic: str, names: Mapping[str, object]) -> None:
         header = self._headers.setdefault(topic, {})
@@ -222,16 +247,6 @@ class CsvSink(_TextSink[Row]):
                 check_column_name(name)
             header.update(dict.fromkeys(names))
 
-    def _cells(self, values: list[Any]) -> list[str]:
-        """Return the cells of a column. The module csv writes None and an empty string alike."""
-        if set(map(type, values)) <= _LITERALS:  # One call writes them all.
-            texts = to_json(values)[1:-1].replace('"', "").replace("null", "").split(",")
-        else:
-            texts = ["" if value is None else to_text(value) for value in values]
-        is_special = self._special.search
-        if "" not in values and not is_special("".join(texts)):
-            return texts
-        return [
-            '"' + text.replace('"', '""') + '"' if value == "" or is_special(text) else text
-            for value, text in zip(values, texts, strict=True)
-        ]
+
+def _variants(types: Mapping[str, str]) -> list[str]:
+    return [name for name, kind in types.items() if kind == "variant"]

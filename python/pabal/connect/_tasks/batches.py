@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from pabal._core import content_bytes
 from pabal._protocol.records import ArrowBatch, Record
 from pabal.connect._api import RecordOrPlace, require
 from pabal.connect._transforms import ConnectRecord
@@ -50,12 +51,7 @@ class RecordBatch:
 
     def size_bytes(self) -> int:
         """Return the size of all keys, values and headers."""
-        size = 0
-        for record in self._records:
-            size += len(record.key or b"") + len(record.value or b"")
-            for name, value in record.headers:
-                size += len(name) + len(value or b"")
-        return size
+        return content_bytes(self._records)
 
     def content(self, indexes: Sequence[int]) -> Any:
         """Return some of the records as the sink takes them."""
