@@ -6,9 +6,11 @@ import subprocess
 import sys
 from contextlib import aclosing, closing, suppress
 from itertools import islice
+from unittest.mock import patch
 
 import pytest
 
+from pabal._client.consuming.holders import Holders
 from support.clients_world import PATIENCE, fresh
 
 COUNT = 5
@@ -558,6 +560,16 @@ pabal.Consumer({cluster.bootstrap_servers!r}, group="g")
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert done.stdout == "manual\n"
     assert "but tracer and sampler have them" in done.stderr
+
+
+@pytest.mark.parametrize("source", ["iter", "read"])
+def test_a_commit_does_not_pass_a_record_that_ctrl_c_has_withheld(cluster, topic, source):
+    with cluster.consumer(topic, group=topic) as consumer:
+        ctrl_c = patch.object(Holders, "note", side_effect=KeyboardInterrupt)
+        with suppress(KeyboardInterrupt), ctrl_c:
+            in_a_loop(lambda: SOURCES[source](consumer))
+        consumer.commit()
+        assert committed(cluster, topic) == 0
 
 
 PRESSED = """

@@ -257,7 +257,7 @@ def commit(
 
 def _before(failed: Mapping[Partition, int], position: ReadPosition) -> ReadPosition:
     """Hold a commit back. The consumer stays where it is, because the loop may still go on."""
-    if (offset := failed.get(position.partition)) is None:
+    if (offset := failed.get(position.partition, position.offset)) >= position.offset:
         return position
     return position._replace(offset=offset, leader_epoch=-1)
 

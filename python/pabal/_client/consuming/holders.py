@@ -213,8 +213,12 @@ class Holders:
             _log.warning(_FAILED, "the consumer reads", _names(offsets))
 
     def failed_offsets(self) -> dict[Partition, int]:
-        """Return the first offsets of failed work, except that of loops which the caller is in."""
-        offsets: dict[Partition, int] = {}
+        """Return the first offsets of failed work, except that of loops which the caller is in.
+
+        Records that a signal has kept from the program count too; see `ask_for_more`.
+        """
+        is_noted = self._last_asker in self._working
+        offsets = {} if is_noted else self._core.unfinished(self._last_asker)
         for number in tuple(self._working):
             excuse_running_loops(watch := self._watch_of(number))
             for partition, at in self._core.unfinished(number).items() if watch.has_failed else ():
