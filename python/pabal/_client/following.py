@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from contextlib import suppress
 
 from pabal import _core
@@ -37,7 +36,7 @@ class ConsumerFollower:
 
     Attributes
     ----------
-    pending : deque
+    pending : list
         The changes that are not applied yet.
     awaited : set of (str, int)
         New partitions that the group may be about to assign to this member.
@@ -53,7 +52,7 @@ class ConsumerFollower:
         *,
         may_reset: bool,
     ) -> None:
-        self.pending: deque[TopicChange] = deque()
+        self.pending: list[TopicChange] = []  # Each step tests it, and a deque is slower.
         self.awaited: set[tuple[str, int]] = set()
         self.deleted: set[str] = set()
         self._core = core
@@ -76,7 +75,7 @@ class ConsumerFollower:
     def apply(self) -> None:
         """Apply the pending changes. This sends no request."""
         while self.pending:
-            change = self.pending.popleft()
+            change = self.pending.pop(0)
             if isinstance(change, Deleted):
                 self.deleted.add(change.topic)
             if isinstance(change, Grown):
