@@ -725,7 +725,7 @@ class Producer(Connected):
             yield
         except Exception as error:
             if isinstance(error, TimeoutError):
-                new = None if knows_of_delay else error
+                new: Exception | None = None if knows_of_delay else error
             else:  # A callback that has not run has not got its error either.
                 new = sends.take_error() if sends.wait(0, mark) else error
             if new and self._transactional_id is None:  # Otherwise only a commit counts.
