@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 import pabal
-from pabal.connect import SqliteSink
+from pabal.connect import ConnectorFailed, SqliteSink
 
 TABLES = """
 create table _pabal_offsets (
@@ -42,3 +42,19 @@ def test_a_stored_sink_keeps_its_mode(tmp_path, script, merges, phones):
             worker.wait_until_caught_up()
         assert [one for (one,) in database.execute("select phone from users order by id")] == phones
         assert database.execute("select id from visits").fetchall() == [(1,), (1,)]
+
+
+def test_a_stored_sink_stops_before_keys_find_rows_in_a_users_table(tmp_path):
+    users_table = "create table logins (id integer primary key, name text);"
+    with closing(sqlite3.connect(tmp_path / "copy.db")) as database, pabal.Cluster() as cluster:
+        database.executescript(TABLES.replace("'visits'", "'logins'") + users_table)
+        database.executescript("insert into logins values (1, 'ann')")
+        cluster.create_topic("logins", 1, compact=True).write([{"name": "bob"}], keys=["1"])
+        with cluster.worker() as worker:
+            worker.create("copy", SqliteSink(tmp_path / "copy.db"), topics=["logins"])
+            with pytest.raises(ConnectorFailed, match="key_from='none'"):
+                worker.wait_until_caught_up(retries=0)
+            appending = SqliteSink(tmp_path / "copy.db", key_from="none")
+            worker.create("copy", appending, topics=["logins"])
+            worker.wait_until_caught_up()
+        assert database.execute("select * from logins").fetchall() == [(1, "ann"), (2, "bob")]

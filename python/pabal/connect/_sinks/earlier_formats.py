@@ -1,7 +1,8 @@
 """Stops a database sink that began before format 9 where a default would change its results.
 
-Such a sink merged rows, and kept those that Debezium marks as deleted. Its offsets record this. It
-stops before the first record to which that matters, unless a setting says what to do.
+Such a sink merged rows, kept those that Debezium marks as deleted, and let a user's table generate
+its keys. Its offsets record this. It stops before the first record to which that matters, unless a
+setting says what to do.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from pabal._protocol.records import TopicPartition
+from pabal._rows.changes import Change
 from pabal._rows.decoding import DELETED
 from pabal._rows.json_values import to_text
 from pabal.connect._sinks.database import Database, Table
@@ -18,7 +20,7 @@ from pabal.connect._sinks.edits import Edit, Identity, changes_any, missing_fiel
 from pabal.connect._sinks.row_changes import Message
 from pabal.connect._sinks.row_keys import WrongKey
 
-__all__ = ["refuse_clearing", "refuse_marks"]
+__all__ = ["refuse_clearing", "refuse_keys_for_table", "refuse_marks"]
 
 
 def refuse_clearing(
@@ -41,6 +43,23 @@ def refuse_clearing(
                     "them, or partial_updates=False to clear them"
                 )
         own.update(name for name, value in edit.row.items() if value is not None)
+
+
+def refuse_keys_for_table(
+    changes: Sequence[Change], table: Table, is_compacted: Callable[[], bool | None]
+) -> None:
+    """Raise `WrongKey` if a record's key would go into a column that the table used to fill."""
+    if table.is_ours:
+        return
+    for change in changes:
+        if change.row is None or change.key is None or change.identifying_columns():
+            continue
+        if set(map(str.lower, table.key)) - set(map(str.lower, change.row)) and is_compacted():
+            raise WrongKey(
+                f"it is compacted, but the sink first ran with a pabal that let table {table} "
+                f"choose its keys; set key_from='none' to keep that, or key={list(table.key)} to "
+                "find rows by the records' keys"
+            )
 
 
 def refuse_marks(

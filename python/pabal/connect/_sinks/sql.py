@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Literal
 
 from pabal._keys.schemas import KeySchema
@@ -18,6 +19,7 @@ from pabal.connect._api import ConfigError, Sink
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._sinks import evolution, jdbc
 from pabal.connect._sinks.database import Database, Name, Table
+from pabal.connect._sinks.earlier_formats import refuse_keys_for_table
 from pabal.connect._sinks.edits import Edit, read_as_declared
 from pabal.connect._sinks.nanoseconds import keep_nanoseconds
 from pabal.connect._sinks.row_changes import Message, messages_of, oldest_partition_first
@@ -218,8 +220,11 @@ class SqlSink(Sink, ABC):
         keep_nanoseconds(changes, table.types if table else ())
         topic = messages[0].place[0]
         if self._finds_key:
+            is_compacted = partial(self.context._is_compacted, topic)
+            if table and self._writer.has_merged:
+                refuse_keys_for_table(changes, table, is_compacted)
             keyed = messages if self._deletes else [one for one in messages if one.has_row]
-            name_keys(keyed, table, lambda: self.context._is_compacted(topic))
+            name_keys(keyed, table, is_compacted)
         edits: list[Edit] = []
         for message in messages:
             for change in message.changes:

@@ -62,7 +62,7 @@ class SqlWriter:
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
         self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
         self._sent: dict[str, set[str]] = {}  # `Stored.sent_columns` by topic.
-        self._has_merged = False  # `Stored.has_merged` of any offset of the connector.
+        self.has_merged = False  # `Stored.has_merged` of any offset of the connector.
         self._program_keys = ProgramKeys(self.context._superseded, self._rekey)
         self._cascades = Cascades(self.database, self._table, self._topics_of)
 
@@ -75,7 +75,7 @@ class SqlWriter:
                 "partial_updates=True"
             )
         stored = self._table.of_connector(self.context.name)
-        self._has_merged = any(one.has_merged for one in stored.values())
+        self.has_merged = any(one.has_merged for one in stored.values())
         self._offsets.update({at: stored.get(at) for at in partitions})
         for at, one in stored.items():
             self._sent.setdefault(at.topic, set()).update(one.sent)
@@ -316,7 +316,7 @@ class SqlWriter:
                 self._wait(message, f"a row of another partition: {reason}")
             reason += (hint := self._collation_hint(message))
             is_plain = self.follows_keys and message.changes[-1].operation is None
-            if hint and is_plain and self._has_merged and self.mode == "upsert":
+            if hint and is_plain and self.has_merged and self.mode == "upsert":
                 raise Blocked([message.partition], reason)  # The sink used to merge such rows.
         self.context.reject(message.place, reason)
         self._commit([Message(message.place, [])])
@@ -364,7 +364,7 @@ class SqlWriter:
                 table = described.get(name) or self.database.describe(name)
                 for _, of_topic in groupby(run, lambda message: message.place[0]):
                     table, edits = self.prepare(name, table, part := list(of_topic))
-                    if self._has_merged and not self.has_deletes_setting and edits:
+                    if self.has_merged and not self.has_deletes_setting and edits:
                         refuse_marks(part, self.context._superseded)
                     if table and self.replaces_rows:
                         self._replace_rows(part[0].place[0], table, edits)
@@ -389,7 +389,7 @@ class SqlWriter:
 
     def _replace_rows(self, topic: str, table: Table, edits: Sequence[Edit]) -> None:
         sent = self._sent.setdefault(topic, set())
-        if self._has_merged and not self.has_partial_updates_setting:
+        if self.has_merged and not self.has_partial_updates_setting:
             refuse_clearing(self.database, table, edits, sent)
         else:
             clear_missing(table, edits, sent)
@@ -464,7 +464,7 @@ class SqlWriter:
         sent = self._sent.get(at.topic, ())
         with blocking([at]):
             table = ".".join(self.table_of(at.topic))
-            return Stored(offset, self._id(at), table).with_sent(sent, has_merged=self._has_merged)
+            return Stored(offset, self._id(at), table).with_sent(sent, has_merged=self.has_merged)
 
     def _swap(self, offsets: Mapping[TopicPartition, Stored]) -> None:
         for at in sorted(offsets):  # One order of locks avoids deadlocks.
