@@ -30,6 +30,7 @@ _KINDS = {
     "array": "array",
     "map": "map",
 }
+_PRIMITIVES = _KINDS.keys() - {"fixed", "enum", "record", "error", "array", "map"}
 
 
 class _Node(NamedTuple):
@@ -80,7 +81,7 @@ class ParsedAvro:
         indexes: dict[int, int] = {}
 
         def index_of(schema: Any) -> int:
-            if isinstance(schema, str) and schema not in _KINDS:
+            if isinstance(schema, str) and schema not in _PRIMITIVES:
                 schema = named[schema]
             if (index := indexes.setdefault(id(schema), len(schemas))) == len(schemas):
                 schemas.append(schema)

@@ -105,3 +105,9 @@ def test_a_program_can_add_a_logical_type_at_any_time(monkeypatch: pytest.Monkey
 def test_a_used_schema_can_be_pickled() -> None:
     parsed = ParsedAvro(fastavro.parse_schema(CHAIN))
     assert parsed.read(b"\0") == pickle.loads(pickle.dumps(parsed)).read(b"\0") == {"next": None}
+
+
+@pytest.mark.parametrize("name", ["map", "array", "record", "fixed"])
+def test_a_type_may_have_the_name_of_a_kind(name):
+    schema = {"type": "record", "name": name, "fields": [{"name": "next", "type": ["null", name]}]}
+    assert ParsedAvro(schema).read(b"\2\2\0") == {"next": {"next": {"next": None}}}
