@@ -63,7 +63,7 @@ def play(
             "play() needs a pace: pass rate= with the records per second, or time= with the field "
             "that has the rows' times"
         )
-    if recipe.timestamp is not None and first.time is not None:
+    if recipe.has_numeric_times and first.time is not None:
         _check_unit(int(first.time))
 
     def stop() -> None:

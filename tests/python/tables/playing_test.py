@@ -146,3 +146,8 @@ def test_it_ends_with_its_cluster():
 def test_wrong_arguments_are_refused_at_once(pabal_topic, data, options, message):
     with pytest.raises((TypeError, ValueError), match=message):
         pabal_topic.play(data, **options)
+
+
+def test_datetimes_are_never_taken_for_seconds(pabal_topic):
+    pabal_topic.play([{"at": "1970-01-20T00:00:00Z"}], time="at", repeat=False).wait()
+    assert len(pabal_topic) == 1
