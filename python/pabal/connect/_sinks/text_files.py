@@ -231,9 +231,9 @@ class CsvSink(_TextSink[CsvLines]):
         names = self._headers[record.topic]
         lines.add([None if value is None else to_text(value) for value in map(row.get, names)])
         is_plain = not (self.metadata or change.operation or change.unchanged or change.had_schema)
-        if not (is_plain and isinstance(record, Record) and isinstance(records, list)):
+        if not (is_plain and _has_fetched_value(record) and isinstance(records, list)):
             return 0
-        variants = _variants(change.layout.type_names)
+        variants = [name for name in _variants(change.layout.type_names) if name in names]
         return lines.add_alike(records, at, _DECIDING, markers(names, True), [*names], variants)
 
     def text_of(self, topic: str, lines: CsvLines) -> bytes:
@@ -246,6 +246,14 @@ class CsvSink(_TextSink[CsvLines]):
             for name in names:
                 check_column_name(name)
             header.update(dict.fromkeys(names))
+
+
+def _has_fetched_value(record: Record) -> bool:
+    """Return whether the value is in a fetched batch, where the core reads it.
+
+    Such a value is a new object each time; that of a transform or a deserializer is kept.
+    """
+    return isinstance(record, Record) and record.value is not record.value
 
 
 def _variants(types: Mapping[str, str]) -> list[str]:

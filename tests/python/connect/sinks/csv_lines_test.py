@@ -2,6 +2,7 @@
 
 from pathlib import Path
 from random import Random
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -54,9 +55,9 @@ def random_records(cluster: Cluster, random: Random) -> list[Record]:
     return fetched(cluster, sum(map(len, topics)), "orders", "returns")
 
 
-def fetched(cluster: Cluster, count: int, *topics: str) -> list[Record]:
+def fetched(cluster: Cluster, count: int, *topics: str, **settings: Any) -> list[Record]:
     records: list[Record] = []
-    with cluster.consumer(*topics, group="copy") as consumer:
+    with cluster.consumer(*topics, group="copy", **settings) as consumer:
         while len(records) < count:
             records += consumer.poll(1)
     return sorted(records, key=place_of)
@@ -89,3 +90,21 @@ def test_only_rows_with_new_columns_are_read_one_by_one(cluster: Cluster, tmp_pa
         files, _ = outcome(tmp_path, records)
     assert files[f"orders/0-{0:020}.csv"] == b'a,b\n,\n,\n"",\n,9.5\n"x""",true\n'
     assert decode.call_count == 2
+
+
+def test_a_declared_column_that_no_row_has_may_have_any_name(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    headers = {"columns": r'{"\ud800":"variant"}'}
+    cluster.create_topic("orders", 1).write([{"a": 1}, {"a": 2}], headers=headers)
+    files, _ = outcome(tmp_path, fetched(cluster, 2, "orders"))
+    assert files[f"orders/0-{0:020}.csv"] == b"a\n1\n2\n"
+
+
+def test_the_results_of_a_deserializer_are_written(cluster: Cluster, tmp_path: Path) -> None:
+    cluster.create_topic("orders", 1).write([{"a": "tea"}] * 2)
+    records = fetched(
+        cluster, 2, "orders", value_deserializer=lambda data: data.replace(b"tea", b"mate")
+    )
+    files, _ = outcome(tmp_path, records)
+    assert files[f"orders/0-{0:020}.csv"] == b"a\nmate\nmate\n"
