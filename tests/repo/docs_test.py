@@ -134,7 +134,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(FilteringSieve|KeyPartitioner|NewestRecords|OffsetSet|Record(List|Sieve))\n"
         "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
         "pabal._core.(ArrowBatch|BulkDelivery).__init__\n"
-        "pabal._core.(AvroJson|CellForm|CsvBlock|CsvBlock.__init__)\n"
+        "pabal._core.(AvroJson|AvroObjects|CellForm|CsvBlock|CsvBlock.__init__)\n"
         "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.(CommittedPosition|LogMark|Outages|PendingCall|PolicyTime|Sends)(.__init__)?\n"
