@@ -17,8 +17,25 @@ namespace {
 constexpr int most_mappings = 32'000;
 std::atomic<int> mapping_count{0};
 
+#ifdef __linux__
+struct Steps {
+    off_t least_stretch;  // A shorter one is synced at once.
+    off_t bytes;
+    off_t bytes_ahead;  // That may still be in the disk's queue when the next step begins.
+};
+constexpr Steps large_steps{.least_stretch = 16 << 20, .bytes = 1 << 20, .bytes_ahead = 1 << 20};
+constexpr Steps small_steps{.least_stretch = 2 << 20, .bytes = 256 << 10, .bytes_ahead = 0};
+
 using Time = std::chrono::steady_clock;
-[[maybe_unused]] std::atomic<Time::time_point> last_short_sync;  // When it began, on any file.
+std::atomic<Time::time_point> last_short_sync;  // When it began, on any file.
+
+// Short syncs, such as those of the commit journal, wait for the disk's queue too. While they go
+// on, each finds at most one small step before it.
+const Steps& current_steps() {
+    constexpr auto lately = std::chrono::milliseconds(20);
+    return Time::now() - last_short_sync.load() < lately ? small_steps : large_steps;
+}
+#endif
 
 }  // namespace
 
@@ -32,29 +49,28 @@ int sync_to_medium(int descriptor, [[maybe_unused]] bool is_directory) {
 #endif
 }
 
-// Writes a long appended stretch back, with at most two steps in the disk's queue. ext4 locks out a
+// Writes a long appended stretch back in steps, to keep the disk's queue short. ext4 locks out a
 // file's appends while it allocates blocks. For that it may have to read a bitmap from the disk,
 // and the read waits for the queue. A single sync would also keep its core for milliseconds.
 void WriteBack::start_in_steps([[maybe_unused]] int descriptor) {
 #ifdef __linux__
-    constexpr off_t large_step = 1 << 20;
-    // Short syncs, such as those of the commit journal, wait for the queue too.
-    constexpr off_t small_step = 128 << 10;
-    constexpr auto lately = std::chrono::milliseconds(20);
     const auto end = static_cast<off_t>(written_end_.load());
     const auto begin = static_cast<off_t>(std::exchange(synced_end_, end));
-    const off_t first = begin / large_step * large_step;
-    if (end < first + 16 * large_step) {
+    const off_t first = begin / small_steps.bytes * small_steps.bytes;
+    if (end < begin + small_steps.least_stretch) {
         last_short_sync = Time::now();
         return;
     }
-    for (off_t at = first, step = 0; at + large_step <= end; at += step) {
-        step = Time::now() - last_short_sync.load() < lately ? small_step : large_step;
+    if (end < begin + current_steps().least_stretch) return;
+    for (off_t at = first; at + small_steps.bytes <= end;) {
+        const Steps& steps = current_steps();
         // The sync that follows reports what fails here, and works where this call is missing.
-        if (sync_file_range(descriptor, at, step, SYNC_FILE_RANGE_WRITE) != 0) return;
+        if (sync_file_range(descriptor, at, steps.bytes, SYNC_FILE_RANGE_WRITE) != 0) return;
         give_way();
-        if (at == first) continue;
-        if (sync_file_range(descriptor, first, at - first, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
+        at += steps.bytes;
+        const off_t awaited = at - first - steps.bytes_ahead;
+        if (awaited <= 0) continue;
+        if (sync_file_range(descriptor, first, awaited, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
             error_ = errno;  // The kernel does not report it again to the sync.
             return;
         }

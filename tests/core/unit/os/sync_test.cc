@@ -120,6 +120,17 @@ TEST_F(SyncTest, an_error_in_one_step_of_a_long_stretch_fails_this_sync_and_the_
     EXPECT_EQ(std::exchange(next_wait_error, 0), 0);
 }
 
+TEST_F(SyncTest, a_few_megabytes_go_in_steps_beside_short_syncs) {
+    next_start_error = ENOSYS;
+    // On a busy machine, the short sync may be too long ago.
+    for (int attempt = 0; attempt < 1000 && next_start_error != 0; ++attempt) {
+        const auto segment = written("segment", 4 << 20);
+        EXPECT_TRUE(written("journal")->sync().ok());
+        EXPECT_TRUE(segment->sync().ok());
+    }
+    EXPECT_EQ(std::exchange(next_start_error, 0), 0);
+}
+
 TEST_F(SyncTest, a_failed_sync_is_a_disk_failure_whatever_its_cause) {
     EXPECT_EQ(written_to_bad_disk("log")->sync().error().errno_value, EIO);
     EXPECT_EQ(disk_.sync_directory("/proc").error().errno_value, EIO);
