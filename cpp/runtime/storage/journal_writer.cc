@@ -21,6 +21,8 @@ constexpr Duration retry_interval = Duration::seconds(1);
 constexpr Duration longest_wait_for_room = Duration::seconds(1);
 // With fewer bytes in flight, producers do not stream, and a commit does not wait for them.
 constexpr std::uint64_t least_expected_bytes = 128 << 10;
+// After a quicker commit, the disk would lose more by standing still than a larger frame saves.
+constexpr Duration slow_commit = Duration::milliseconds(3);
 constexpr Duration longest_gathering = Duration::milliseconds(2);
 constexpr Duration renewal_interval = Duration::seconds(60);
 // How long a renewal waits for the flushes, before it is put off.
@@ -202,7 +204,7 @@ io::Task<void> JournalWriter::commit_while_needed() {
 }
 
 // A producer has few requests in flight, and sends the next ones when it is answered. If they just
-// missed this commit, each sync would serve only half of them.
+// missed this commit, each sync of a slow disk would serve only half of them.
 io::Task<void> JournalWriter::gather() {
     if (pending_bytes_ < expected_bytes_ && storage_->ports->clock.now() < expected_until_) {
         io::Gate gate(storage_->ports->clock);
@@ -263,7 +265,7 @@ io::Task<bool> JournalWriter::commit(std::size_t count) {
         co_return true;
     }
     const Instant ended = storage_->ports->clock.now();
-    expected_until_ = ended + std::min(ended - began, longest_gathering);
+    expected_until_ = ended - began >= slow_commit ? ended + longest_gathering : ended;
     expected_bytes_ = pending_bytes_;
     std::vector<JournaledLog*> changed;
     for (const auto& each : group) {
