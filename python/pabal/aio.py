@@ -27,27 +27,13 @@ from pabal._client.consuming.aio import Consumer
 from pabal._client.producing.aio import Producer
 from pabal._queues.aio import Queue
 from pabal.admin._aio import Admin
+lazy from pabal.connect._aio import Worker
 
 if TYPE_CHECKING:
-    from pabal.connect._aio import Worker
     from pabal.streams import Streams, StreamsSettings
     from pabal.streams._live.aio import AsyncRunning
 
 __all__ = ["Admin", "Consumer", "Producer", "Queue", "Worker", "start"]
-
-if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> object:
-        # Programs without connectors need not load their many modules.
-        if name != "Worker":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from pabal.connect._aio import Worker
-
-        return Worker
-
-
-def __dir__() -> list[str]:
-    return [*globals(), "Worker"]
 
 
 def start(

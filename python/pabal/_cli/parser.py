@@ -7,7 +7,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from pabal._base.duration import duration_in
 from pabal._base.guesses import did_you_mean
@@ -34,10 +34,7 @@ _INT32 = 2**31 - 1
 _INT64 = 2**63 - 1
 _LONGEST = 1e8  # Three years, in seconds.
 
-if TYPE_CHECKING:
-    from argparse import Namespace
-
-    Run = Callable[[Namespace], int]
+type Run = Callable[[argparse.Namespace], int]
 
 
 class FlagWithValue(argparse.Action):

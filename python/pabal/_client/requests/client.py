@@ -17,11 +17,10 @@ if TYPE_CHECKING:
     from pabal._client.client_security import ClientSecurity
     from pabal.errors import KafkaError
 
-    _Metadata = tuple[str, int, list[_core._BrokerRow], list[_core._TopicRow]]
-
 __all__ = ["Client", "Refusals"]
 
-Refusals = dict[Hashable, "KafkaError"]
+type Refusals = dict[Hashable, KafkaError]
+type _Metadata = tuple[str, int, list[_core._BrokerRow], list[_core._TopicRow]]
 
 _FIRST_PAUSE_SECONDS = 0.005  # New topics are known to all brokers after about this time.
 _LONGEST_PAUSE_SECONDS = 0.1

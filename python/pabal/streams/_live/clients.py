@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from pabal._base.local_clusters import (
     Address,
@@ -20,8 +20,7 @@ from pabal.admin._internal_topics import clients
 from pabal.errors import GroupIdNotFoundError
 from pabal.streams.settings import checked_settings
 
-if TYPE_CHECKING:
-    Servers = Address
+type Servers = Address
 
 
 class Clients(clients.Clients):

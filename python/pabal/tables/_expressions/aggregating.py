@@ -10,8 +10,7 @@ from pabal._base.arguments import flag, whole
 if TYPE_CHECKING:
     from pabal.tables._expressions.expr import Expr, IntoExpr, Scalar
 
-    By = Expr | str | Iterable[Expr | str]
-
+type By = Expr | str | Iterable[Expr | str]
 Interpolation = Literal["nearest", "lower", "higher", "midpoint", "linear"]
 
 
