@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import pkgutil
 import re
+from annotationlib import Format
 from typing import Any
 
 import griffe
@@ -52,7 +53,7 @@ def _markdown(docstring: str) -> str:
 
 
 def _function(name: str, method: Any) -> griffe.Function:
-    signature = inspect.signature(method)
+    signature = inspect.signature(method, annotation_format=Format.STRING)
     returns = signature.return_annotation
     parameters = (
         griffe.Parameter(

@@ -6,6 +6,7 @@ Each page keeps the text around its two markers.
 from __future__ import annotations
 
 import argparse
+import annotationlib
 import ast
 import dataclasses
 import functools
@@ -103,10 +104,15 @@ def _result_annotations(value: Any) -> Iterator[tuple[str, object]]:
     for member in members if is_class else [value]:
         function = inspect.unwrap(getattr(member, "fget", getattr(member, "func", member)))
         if inspect.isfunction(function):
-            yield function.__module__, function.__annotations__.get("return")
+            yield function.__module__, _annotations(function).get("return")
     for base in _own_bases(value) if is_class and not issubclass(value, dict) else ():
-        fields = inspect.get_annotations(base).items()
+        fields = _annotations(base).items()
         yield from ((base.__module__, one) for name, one in fields if not name.startswith("_"))
+
+
+def _annotations(owner: Any) -> dict[str, str]:
+    """Return the annotations as they are written, so that an alias keeps its name."""
+    return annotationlib.get_annotations(owner, format=annotationlib.Format.STRING)
 
 
 @functools.cache
@@ -137,7 +143,7 @@ def members_of(owner: type) -> list[str]:
     for base in _own_bases(owner):
         names.update(vars(base))
         if not issubclass(owner, dict):  # The keys of settings have pages of their own.
-            names.update(inspect.get_annotations(base))
+            names.update(_annotations(base))
             names.update(name for entry in _attributes(base.__doc__) for name in entry[0])
     names -= {"n_fields", "n_sequence_fields", "n_unnamed_fields"}  # Of every native named tuple.
     return sorted(name for name in names if not name.startswith("_"))

@@ -8,6 +8,7 @@ import inspect
 import pkgutil
 import re
 import sys
+from annotationlib import Format, get_annotations
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -72,7 +73,7 @@ def entry_points() -> dict[Any, dict[str, inspect.Parameter]]:
             is_written = inspect.isfunction(member) and member.__code__.co_filename.endswith(".py")
             if is_written and (name in ("__init__", "__call__") or not name.startswith("_")):
                 found[one if name == "__init__" else member] = {
-                    **inspect.signature(member).parameters
+                    **inspect.signature(member, annotation_format=Format.STRING).parameters
                 }
     return found
 
@@ -87,8 +88,8 @@ def keywords() -> dict[Any, dict[str, str]]:
             continue
         found[entry] = {name: str(one.annotation) for name, one in parameters.items()}
         for kind in re.findall(r"Unpack\[(\w+)\]", str(found[entry])):
-            options = (vars(settings) | visible_names(entry))[kind].__annotations__
-            found[entry] |= {name: str(annotation) for name, annotation in options.items()}
+            options = (vars(settings) | visible_names(entry))[kind]
+            found[entry] |= get_annotations(options, format=Format.STRING)
     return found
 
 
@@ -112,4 +113,4 @@ def _names_in(module: ModuleType) -> dict[str, Any]:
                 with suppress(AttributeError):  # Only a stub has it.
                     value = pkgutil.resolve_name(f"{node.module}:{one.name}")
                     names[one.asname or one.name] = value
-    return names | vars(module)
+    return names | {name: getattr(module, name) for name in vars(module).copy()}  # Some are lazy.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 import string
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
@@ -70,7 +71,8 @@ class Action:
 
     def arguments(self, texts: Mapping[str, str]) -> dict[str, object]:
         """Return the arguments for the fields of a form. An empty field takes the default."""
-        parameters = dict(list(inspect.signature(self.run).parameters.items())[1:])
+        signature = inspect.signature(self.run, annotation_format=Format.STRING)
+        parameters = dict(list(signature.parameters.items())[1:])
         if unknown := texts.keys() - parameters.keys():
             raise ValueError(f"{self.name} takes no {min(unknown)!r}")
         arguments = {}
