@@ -23,7 +23,7 @@ from pabal.errors import PabalError
 
 __all__ = ["add_options"]
 
-_UNSET = object()
+_UNSET = sentinel("_UNSET")
 
 
 def add_options(parser: CommandParser) -> None:

@@ -16,7 +16,7 @@ from pabal.admin._admin import Admin, client_of
 
 __all__ = ["describe_undoing", "queue_defaults", "read_settings", "set_back"]
 
-_HIDDEN = object()  # The value of a password, which brokers do not reveal.
+_HIDDEN = sentinel("_HIDDEN")  # The value of a password, which brokers do not reveal.
 
 
 def read_settings(admin: Admin, broker_id: int, named: Iterable[tuple[str, str]]) -> State:

@@ -14,7 +14,7 @@ from python.connect.sinks.targets import COLUMNAR, TEXT, IcebergTarget, Target, 
 
 every_lake = pytest.mark.parametrize("kind", COLUMNAR)
 
-REJECTED = object()
+REJECTED = sentinel("REJECTED")
 LONG = "1.234567890123456789"
 NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
 # For each type, some JSON and what is stored for it.

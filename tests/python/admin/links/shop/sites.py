@@ -6,14 +6,12 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TypeVar
 
 import pabal
 from pabal._protocol.records import Record
 from pabal.admin._links import LinkError
 from python.admin.links.shop.script import Setup
 
-T = TypeVar("T")
 
 PATIENCE = 90.0  # Seconds, after which a wait has failed.
 PASSWORD = "secret"
@@ -66,7 +64,7 @@ class Sites:
     def sync(self) -> None:
         self.despite_stops(lambda: self.link.wait_until_in_sync(timeout=PATIENCE))
 
-    def despite_stops(self, operation: Callable[[], T]) -> T:
+    def despite_stops[T](self, operation: Callable[[], T]) -> T:
         """Runs an operation of the link, and ends the stops that have a known reason."""
         for _ in range(5):
             try:
