@@ -21,40 +21,26 @@ def modules() -> dict[str, Path]:
     return {module_name(path): path for path in sorted(PACKAGE.rglob("*.py"))}
 
 
-def imported_names(node: ast.AST, *, for_types: bool = False) -> Iterator[tuple[str, bool]]:
-    """The full names that a module imports, within functions too, and whether only for types."""
+def imported_names(node: ast.AST, *, is_deferred: bool = False) -> Iterator[tuple[str, bool]]:
+    """The full names that a module imports, and whether each is lazy or only for type checkers."""
     match node:
-        case ast.Import(aliases):
-            yield from ((alias.name, for_types) for alias in aliases)
-        case ast.ImportFrom(module, aliases, level):
+        case ast.Import(aliases, is_lazy):
+            yield from ((alias.name, is_deferred or bool(is_lazy)) for alias in aliases)
+        case ast.ImportFrom(module, aliases, level, is_lazy):
             assert level == 0, f"a relative import: {ast.unparse(node)}"
-            yield from ((f"{module}.{alias.name}", for_types) for alias in aliases)
+            yield from ((f"{module}.{one.name}", is_deferred or bool(is_lazy)) for one in aliases)
         case ast.If(ast.Name("TYPE_CHECKING"), body, otherwise):
             for child in (*body, *otherwise):
-                yield from imported_names(child, for_types=for_types or child in body)
+                yield from imported_names(child, is_deferred=is_deferred or child in body)
         case _:
             for child in ast.iter_child_nodes(node):
                 if not isinstance(child, ast.expr):
-                    yield from imported_names(child, for_types=for_types)
+                    yield from imported_names(child, is_deferred=is_deferred)
 
 
 @cache
 def imports_of(module: str) -> list[tuple[str, bool]]:
     return list(imported_names(ast.parse(modules()[module].read_bytes())))
-
-
-@cache
-def lazy_imports_of(module: str) -> list[str]:
-    """The full names that a package's stub offers."""
-    stub = modules()[module].with_suffix(".pyi")
-    package = f"pabal.{module}".removesuffix(".__init__")
-    nodes = ast.parse(stub.read_bytes()).body if stub.exists() else []
-    return [
-        ".".join(filter(None, (package, node.module, alias.name)))
-        for node in nodes
-        if isinstance(node, ast.ImportFrom)
-        for alias in node.names
-    ]
 
 
 @cache
@@ -80,6 +66,6 @@ def _modules_behind(full_name: str) -> Iterator[str]:
     yield module
     if length < len(parts):
         yield ".".join(parts[: length + 1])  # It may be a module that has been deleted.
-        for imported in (*dict(imports_of(module)), *lazy_imports_of(module)):
+        for imported in dict(imports_of(module)):
             if imported.endswith(f".{parts[length]}") and imported != full_name:
                 yield from _modules_behind(imported)

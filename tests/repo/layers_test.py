@@ -32,13 +32,13 @@ def module_of(full_name: str) -> str:
 
 
 @cache
-def imports(*, for_types: bool = True) -> list[tuple[str, str]]:
+def imports(*, deferred: bool = True) -> list[tuple[str, str]]:
     """The pairs of a module and a module of the package that it imports."""
     return [
         (name, module_of(imported))
         for name in modules()
-        for imported, is_for_types in imports_of(name)
-        if top_of(imported) == "pabal" and (for_types or not is_for_types)
+        for imported, is_deferred in imports_of(name)
+        if top_of(imported) == "pabal" and (deferred or not is_deferred)
     ]
 
 
@@ -90,10 +90,10 @@ def test_sinks_and_sources_do_not_import_each_other() -> None:
 
 
 def test_modules_have_no_import_cycles() -> None:
-    check_no_cycle(imports(for_types=False))
+    check_no_cycle(imports(deferred=False))
 
 
-def test_no_import_cycle_hides_behind_type_checking() -> None:
+def test_no_import_cycle_hides_behind_a_lazy_import() -> None:
     """Give the lower module a `Protocol` with what it needs of the higher one."""
     merged = {name: min(chain) for chain in CHAINED for name in chain}
     check_no_cycle([(merged.get(one, one), merged.get(other, other)) for one, other in imports()])
