@@ -14,6 +14,101 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 .. PYTEST_DONT_REWRITE: without this word, pytest warns if it starts after ``import pabal``.
 """
 
-from pabal._base.lazy import names_of_stub
+from pabal._base.exports import guide_to_exports
+lazy from pabal import (
+    admin,
+    aio,
+    balancing,
+    cluster,
+    config,
+    connect,
+    data_files,
+    display,
+    errors,
+    explore,
+    registry,
+    registry_client,
+    schemas,
+    search,
+    serializers,
+    settings,
+    simulation,
+    streams,
+    tables,
+    tracing,
+)
+lazy from pabal._base.version import __version__
+lazy from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.dead_letters.final_error import FinalError
+lazy from pabal._client.producing.producer import Producer, RecordMetadata
+lazy from pabal._console import Console
+lazy from pabal._core import ArrowBatch, BulkDelivery, DeliveryFuture
+lazy from pabal._protocol.acls import Acl, AclFilter
+lazy from pabal._protocol.records import Record, TopicPartition
+lazy from pabal._queues import Job, Queue
+lazy from pabal._testing.simulation import InvariantViolated, Simulation, SimulationResult
+lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._backups import Backups, backup, restore
+lazy from pabal.admin._group import Group
+lazy from pabal.admin._links.link import Link
+lazy from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
+lazy from pabal.cluster._faults import Fault
+lazy from pabal.streams import Streams
 
-__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)
+__all__ = [
+    "Acl",
+    "AclFilter",
+    "Admin",
+    "ArrowBatch",
+    "Backups",
+    "Broker",
+    "BulkDelivery",
+    "Clock",
+    "Cluster",
+    "Console",
+    "Consumer",
+    "DeliveryFuture",
+    "Fault",
+    "FinalError",
+    "Group",
+    "InvariantViolated",
+    "Job",
+    "Link",
+    "PartitionState",
+    "Producer",
+    "Queue",
+    "Rack",
+    "Record",
+    "RecordMetadata",
+    "Security",
+    "Simulation",
+    "SimulationResult",
+    "Streams",
+    "Topic",
+    "TopicPartition",
+    "__version__",
+    "admin",
+    "aio",
+    "backup",
+    "balancing",
+    "cluster",
+    "config",
+    "connect",
+    "data_files",
+    "display",
+    "errors",
+    "explore",
+    "registry",
+    "registry_client",
+    "restore",
+    "schemas",
+    "search",
+    "serializers",
+    "settings",
+    "simulation",
+    "streams",
+    "tables",
+    "tracing",
+]
+
+guide_to_exports(globals())

@@ -7,6 +7,71 @@
 '60000'
 """
 
-from pabal._base.lazy import names_of_stub
+from pabal._base.exports import guide_to_exports
+lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._backups import BackupError
+lazy from pabal.admin._links import LinkError
+lazy from pabal.admin._reset import Shift
+lazy from pabal.admin._results import (
+    Acl,
+    AclFilter,
+    BrokerNode,
+    ClusterDescription,
+    ConfigEntry,
+    DamagedRange,
+    DelegationToken,
+    DeletedTopic,
+    FeatureDescription,
+    GroupDescription,
+    GroupListing,
+    GroupMember,
+    GroupPartition,
+    LogDir,
+    OffsetAndMetadata,
+    ProducerState,
+    QuorumDescription,
+    QuorumReplica,
+    Quota,
+    Reassignment,
+    ReplicaLog,
+    ReplicaSize,
+    SharePartition,
+    TopicDescription,
+    TransactionDescription,
+    TransactionListing,
+)
 
-__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)
+__all__ = [
+    "Acl",
+    "AclFilter",
+    "Admin",
+    "BackupError",
+    "BrokerNode",
+    "ClusterDescription",
+    "ConfigEntry",
+    "DamagedRange",
+    "DelegationToken",
+    "DeletedTopic",
+    "FeatureDescription",
+    "GroupDescription",
+    "GroupListing",
+    "GroupMember",
+    "GroupPartition",
+    "LinkError",
+    "LogDir",
+    "OffsetAndMetadata",
+    "ProducerState",
+    "QuorumDescription",
+    "QuorumReplica",
+    "Quota",
+    "Reassignment",
+    "ReplicaLog",
+    "ReplicaSize",
+    "SharePartition",
+    "Shift",
+    "TopicDescription",
+    "TransactionDescription",
+    "TransactionListing",
+]
+
+guide_to_exports(globals())

@@ -1,5 +1,8 @@
 """A schema registry for Avro, JSON Schema and Protobuf, with the REST interface of Confluent's."""
 
-from pabal._base.lazy import names_of_stub
+from pabal._base.exports import guide_to_exports
+lazy from pabal.registry._server.server import Registry
 
-__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)
+__all__ = ["Registry"]
+
+guide_to_exports(globals())

@@ -8,6 +8,53 @@ These functions declare an `Api` and leave the rest to `sending`, which finds th
 chooses the version, names errors and retries. A function for many subjects returns `Results`.
 """
 
-from pabal._base.lazy import names_of_stub
+from pabal._base.exports import guide_to_exports
+lazy from pabal._client.requests import (
+    batches,
+    cluster,
+    configs,
+    damage,
+    deleted_topics,
+    epochs,
+    existing_topics,
+    group_offsets,
+    groups,
+    lag,
+    offsets,
+    own_topics,
+    quorum,
+    replicas,
+    routes,
+    security,
+    shares,
+    topic_notices,
+    topics,
+    transactions,
+)
+lazy from pabal._client.requests.client import Client
 
-__getattr__, __dir__, __all__ = names_of_stub(__name__, __file__)
+__all__ = [
+    "Client",
+    "batches",
+    "cluster",
+    "configs",
+    "damage",
+    "deleted_topics",
+    "epochs",
+    "existing_topics",
+    "group_offsets",
+    "groups",
+    "lag",
+    "offsets",
+    "own_topics",
+    "quorum",
+    "replicas",
+    "routes",
+    "security",
+    "shares",
+    "topic_notices",
+    "topics",
+    "transactions",
+]
+
+guide_to_exports(globals())

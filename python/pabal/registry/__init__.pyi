@@ -1,1 +1,0 @@
-from ._server.server import Registry as Registry
