@@ -14,6 +14,7 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 .. PYTEST_DONT_REWRITE: without this word, pytest warns if it starts after ``import pabal``.
 """
 
+from pabal import _for_core  # noqa: F401 - the core also needs it in finalizers
 from pabal._base.exports import guide_to_exports
 lazy from pabal import (
     admin,

@@ -1,42 +1,22 @@
 """The functions and classes of the package that the native core uses, under its names for them.
 
-``cpp/bindings`` names no other module of the package. Each is imported when it is first needed.
+``cpp/bindings`` names no other module of the package.
 """
 
-from pkgutil import resolve_name
+# ruff: noqa: F401
 
-HOMES = {
-    # Arguments and errors.
-    "error_class": "pabal.errors:error_class",
-    "named": "pabal._base.arguments:named",
-    "refuse_keyword": "pabal._base.guesses:refuse_keyword",
-    "seconds": "pabal._base.duration:seconds",
-    "timestamp": "pabal._base.arguments:timestamp",
-    "whole": "pabal._base.arguments:whole",
-    # Sending.
-    "deliver_the_rest": "pabal._client.producing.producer:_deliver_the_rest",
-    "json_name": "pabal._client.serializing.json_writing:name_text",
-    "sent_json": "pabal._client.serializing.json_writing:SENT",
-    "sent_key": "pabal._client.serializing.key_bytes:sent_key",
-    # The methods of records and batches.
-    "batch_table": "pabal._protocol.records:batch_table",
-    "record_fields": "pabal._protocol.records:_fields",
-    "record_text": "pabal._protocol.records:_text",
-    "reduced_record": "pabal._protocol.records:_reduced",
-    # Columns and the methods of frames.
-    "Field": "pabal._rows.column_types:Field",
-    "InfiniteDate": "pabal._rows.infinities:InfiniteDate",
-    "InfiniteDatetime": "pabal._rows.infinities:InfiniteDatetime",
-    "Type": "pabal._rows.column_types:Type",
-    "frame_column": "pabal._rows.frames:column",
-    "frame_dicts": "pabal._rows.frames:dicts",
-    "frame_html": "pabal._rows.frames:html",
-    "frame_summary": "pabal._rows.frames:summary",
-}
-
-
-def __getattr__(name: str) -> object:
-    if name not in HOMES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    found = globals()[name] = resolve_name(HOMES[name])
-    return found
+lazy from pabal._base.arguments import named, timestamp, whole
+lazy from pabal._base.duration import seconds
+lazy from pabal._base.guesses import refuse_keyword
+lazy from pabal._client.producing.producer import deliver_the_rest
+lazy from pabal._client.serializing.json_writing import SENT as sent_json
+lazy from pabal._client.serializing.json_writing import name_text as json_name
+lazy from pabal._client.serializing.key_bytes import sent_key
+lazy from pabal._protocol.records import batch_table, record_fields, record_text, reduced_record
+lazy from pabal._rows.column_types import Field, Type
+lazy from pabal._rows.frames import column as frame_column
+lazy from pabal._rows.frames import dicts as frame_dicts
+lazy from pabal._rows.frames import html as frame_html
+lazy from pabal._rows.frames import summary as frame_summary
+lazy from pabal._rows.infinities import InfiniteDate, InfiniteDatetime
+lazy from pabal.errors import error_class

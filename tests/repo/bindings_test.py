@@ -40,5 +40,5 @@ def test_the_bindings_find_the_package_through_one_module() -> None:
     assert re.findall(r'(?:import|imported|ImportModule)\(\s*"pabal[^"]*"', text) == []
     calls = re.findall(r"\b(?:from_package|call_package|kept)\(([^,)]*)", text)
     named = {name for call in calls for name in re.findall(r'"(\w+)"', call)}
-    assert named == _for_core.HOMES.keys()
+    assert named == {name for name in dir(_for_core) if name[0].isalpha()}
     assert all(getattr(_for_core, name) for name in named)

@@ -13,7 +13,7 @@ README = (PACKAGE.parent / "README.md").read_text(encoding="utf-8")
 # The folders in the README's first table, from the lowest to the highest.
 SUBJECTS = re.findall(r"^\| `(\w+)/` \|", README, re.MULTILINE)
 ENTRY_POINTS = {"__init__", "__main__", "pytest_plugin"}
-HANDING_ON = LOOSE_MODULES - ENTRY_POINTS - {"_for_core"}
+HANDING_ON = LOOSE_MODULES - ENTRY_POINTS
 # Modules whose methods return each other's classes, so that their annotations form a circle.
 CHAINED = [
     {

@@ -50,19 +50,21 @@ def _checked_fields(
 _checked_fields.__qualname__ = "Record"  # For Python's errors about the arguments.
 
 
-def _fields(arguments: tuple[Any, ...], keywords: dict[str, Any] | None) -> tuple[object, ...]:
+def record_fields(
+    arguments: tuple[Any, ...], keywords: dict[str, Any] | None
+) -> tuple[object, ...]:
     """Check the arguments of ``Record(...)``. The core calls this."""
     return _checked_fields(*arguments, **keywords or {})
 
 
-def _reduced(record: Record) -> tuple[object, ...]:
+def reduced_record(record: Record) -> tuple[object, ...]:
     """Return how `pickle` and `copy` build the record again. The core calls this."""
     keywords = {name: getattr(record, name) for name in _checked_fields.__kwdefaults__ or ()}
     build = copyreg.__newobj_ex__  # type: ignore[attr-defined]
     return build, (Record, (record.topic, record.value), keywords)
 
 
-def _text(record: Record, show: Callable[[object], str] = repr) -> str:
+def record_text(record: Record, show: Callable[[object], str] = repr) -> str:
     """Return the `repr` of a record. The core calls this."""
     return (
         f"<pabal.Record {record.topic}-{record.partition} offset={record.offset} "
@@ -71,7 +73,7 @@ def _text(record: Record, show: Callable[[object], str] = repr) -> str:
 
 
 def _repr_pretty_(record: Record, printer: Any, _is_cycle: bool) -> None:
-    printer.text(_text(record, readable))
+    printer.text(record_text(record, readable))
 
 
 Record._repr_pretty_ = _repr_pretty_  # type: ignore[attr-defined]

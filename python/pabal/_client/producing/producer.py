@@ -946,7 +946,7 @@ def await_deliveries(is_cluster: Callable[[str], bool], deadline: float) -> None
 _unclosed: set[_core.Producer] = set()
 
 
-def _deliver_the_rest(core: _core.Producer) -> None:
+def deliver_the_rest(core: _core.Producer) -> None:
     """Deliver the records of a producer that was garbage collected before it was closed.
 
     The core calls this. As for an unclosed file there is a `ResourceWarning`, and no data is lost

@@ -3,7 +3,9 @@
 An error reaches the program through the record's future, or through `flush` or `close`.
 """
 
+import ctypes
 import os
+import sys
 from collections import deque
 
 from pabal import _core
@@ -30,7 +32,9 @@ class _Unreported:
         while self.watched:
             self.judge_oldest()
         if self.reason and uncaught is None:
-            exit_status.fail(self.reason)
+            exit_status.fail()
+            if exit_status.has_failed():
+                _exit_with_1(self.reason)
 
 
 _by_process: dict[int, _Unreported] = {}  # The child of a fork must leave its parent's alone.
@@ -49,6 +53,15 @@ def watch(sends: _core.Sends, process: int) -> None:
         own.watched.append(sends)
         while len(own.watched) > _MOST_WATCHED and own.watched[0].wait(0):
             own.judge_oldest()
+
+
+def _exit_with_1(reason: str) -> None:
+    """Print the reason, and exit with 1 once Python has cleaned up."""
+    # Python ignores what its own exit handlers raise, and os._exit would drop unwritten files. The
+    # C library's handlers run after both.
+    libc = ctypes.CDLL(None)
+    libc["__cxa_atexit"](libc["_exit"], ctypes.c_void_p(1), None)
+    print(f"pabal: exiting with status 1: {reason}", file=sys.stderr)
 
 
 def _of_this_process() -> _Unreported:
