@@ -54,6 +54,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
+from types import LazyImportType
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 
 import pytest
@@ -97,6 +98,11 @@ __all__ = [
     "pabal_topic_factory",
     "pabal_worker",
 ]
+
+
+def __dir__() -> list[str]:
+    """Leave out the lazy imports, because pytest reads every name in its search for fixtures."""
+    return [name for name, value in globals().items() if not isinstance(value, LazyImportType)]
 
 
 class TopicFactory(Protocol):

@@ -19,7 +19,7 @@ from pabal._testing.fault_leftovers import Leftovers
 from pabal._testing.interruption import interrupting
 
 if TYPE_CHECKING:
-    from pabal._testing.applications import Applications
+    from pabal._testing.applications import Applications  # A dataclass would import it.
     from pabal.cluster._faults.fault import Fault
     from pabal.cluster._faults.requests import TracedRequest
     from pabal.cluster._faults.steps import Step
