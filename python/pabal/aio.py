@@ -20,7 +20,7 @@ b'tea'
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 from pabal._base.local_clusters import Address
 from pabal._client.consuming.aio import Consumer
@@ -28,10 +28,8 @@ from pabal._client.producing.aio import Producer
 from pabal._queues.aio import Queue
 from pabal.admin._aio import Admin
 lazy from pabal.connect._aio import Worker
-
-if TYPE_CHECKING:
-    from pabal.streams import Streams, StreamsSettings
-    from pabal.streams._live.aio import AsyncRunning
+lazy from pabal.streams import Streams, StreamsSettings
+lazy from pabal.streams._live.aio import AsyncRunning
 
 __all__ = ["Admin", "Consumer", "Producer", "Queue", "Worker", "start"]
 
@@ -58,6 +56,4 @@ def start(
     >>> asyncio.run(main())
     {'value': 2.5}
     """
-    from pabal.streams._live.aio import AsyncRunning
-
     return AsyncRunning(functools.partial(program.start, bootstrap_servers, **settings))

@@ -47,6 +47,7 @@ says what was undone before the test.
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import sys
 import uuid
@@ -55,28 +56,40 @@ from contextlib import nullcontext, suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import LazyImportType
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
+from typing import Any, NamedTuple, Protocol, cast
+lazy import asyncio
+lazy from datetime import timedelta
 
 import pytest
+lazy from pluggy import Result
 
-if TYPE_CHECKING:
-    import os
-    from datetime import timedelta
-
-    from pluggy import Result
-
-    from pabal._testing.applications import Applications
-    from pabal._testing.early_cluster import EarlyCluster
-    from pabal._testing.fault_search import FaultSearch
-    from pabal._testing.sharing import SharedClusters
-    from pabal.admin._links.link import Link
-    from pabal.cluster import Cluster, Security, Topic
-    from pabal.cluster._autopsy import Start
-    from pabal.cluster._broker import Isolation
-    from pabal.cluster._layout import Ports
-    from pabal.connect._worker import Worker
-    from pabal.registry import Registry
-    from pabal.streams import TestDriver
+lazy from pabal._base.guesses import hint
+lazy from pabal._base.local_clusters import OWN_CLIENT_ID
+lazy from pabal._host import exit_status
+lazy from pabal._host.crashes import keep_standard_error
+lazy from pabal._protocol.like_kafka import is_release_word, within
+lazy from pabal._testing.applications import Applications
+lazy from pabal._testing.early_cluster import EarlyCluster
+lazy from pabal._testing.failure_pages import save_pictures
+lazy from pabal._testing.fault_runs import applications_of
+lazy from pabal._testing.fault_search import FaultSearch
+lazy from pabal._testing.forgotten_awaits import ForgottenAwaits
+lazy from pabal._testing.last_checks import LastChecks
+lazy from pabal._testing.options import MARKERS, marked, parse_like_kafka, starts_early
+lazy from pabal._testing.releases import parametrize_releases
+lazy from pabal._testing.sharing import SharedClusters
+lazy from pabal.admin._links.link import Link
+lazy from pabal.cluster import Cluster, Security, Topic
+lazy from pabal.cluster._autopsy import Start, autopsy
+lazy from pabal.cluster._broker import Isolation
+lazy from pabal.cluster._cluster import parts_of
+lazy from pabal.cluster._environment import cluster_variables
+lazy from pabal.cluster._layout import Ports
+lazy from pabal.connect._hosting import Hosting
+lazy from pabal.connect._worker import Worker
+lazy from pabal.errors import PabalError, TopicAlreadyExistsError, UnknownTopicOrPartitionError
+lazy from pabal.registry import Registry
+lazy from pabal.streams import TestDriver
 
 __all__ = [
     "AsyncClusterFactory",
@@ -217,8 +230,6 @@ class _LikeKafkaFlag(argparse.Action):
     def __call__(
         self, parser: object, namespace: argparse.Namespace, word: Any, option: object = None
     ) -> None:
-        from pabal._protocol.like_kafka import is_release_word
-
         given = vars(namespace)
         if word and is_release_word(word):
             given[self.dest] = word
@@ -230,8 +241,6 @@ class _LikeKafkaFlag(argparse.Action):
     @staticmethod
     def close_in(args: list[str]) -> None:
         """Give the flag a value wherever no release follows it, so that it takes no path."""
-        from pabal._protocol.like_kafka import is_release_word
-
         for word in args:
             flag, _, value = word.partition("=")
             if flag == "--pabal-like-kafka" and value not in ("", "true"):
@@ -300,32 +309,18 @@ def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) 
     """Start the cluster of ``pabal_env`` or ``pabal_port``."""
     sys.meta_path.insert(0, finder := _PlainImports())
     early_config.add_cleanup(finder.remove)
-    from pabal._testing.options import parse_like_kafka, starts_early
-    from pabal.cluster._environment import cluster_variables
-
     early_config.stash.setdefault(_SHELL_VARIABLES, cluster_variables())
     with suppress(pytest.UsageError):  # It is reported with the mistakes in other options.
         parse_like_kafka(early_config)
     _LikeKafkaFlag.close_in(args)
     _LikeKafkaFlag.give_back_paths(early_config.known_args_namespace)
     if starts_early(early_config) and not early_config.pluginmanager.has_plugin(_EARLY):
-        from pabal._testing.early_cluster import EarlyCluster
-        from pabal.errors import PabalError
-
         with suppress(PabalError, ValueError):  # Such as a port in use. Each test reports it.
             early_config.pluginmanager.register(EarlyCluster(early_config), _EARLY)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
-    from pabal._host import exit_status
-    from pabal._host.crashes import keep_standard_error
-    from pabal._testing.fault_search import FaultSearch
-    from pabal._testing.forgotten_awaits import ForgottenAwaits
-    from pabal._testing.last_checks import LastChecks
-    from pabal._testing.options import MARKERS
-    from pabal._testing.sharing import SharedClusters
-
     keep_standard_error()  # Pytest does not capture during this hook.
     exit_status.keep()
     if _LikeKafkaFlag.give_back_paths(config.option):
@@ -355,8 +350,6 @@ def _shell_variables(config: pytest.Config) -> dict[str, str]:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat a test for each release of Kafka that its marker lists."""
-    from pabal._testing.releases import parametrize_releases
-
     parametrize_releases(metafunc, [*metafunc.definition.iter_markers("pabal_cluster")])
 
 
@@ -368,8 +361,6 @@ def pytest_runtest_makereport(
 
     This runs after pytest's hook for xfail, and before those of reporters such as Allure.
     """
-    from pabal._testing.fault_runs import applications_of
-
     outcome = yield
     if outcome.excinfo is not None:
         return
@@ -393,9 +384,6 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
     # pytest-timeout does this after a failure, too, but only once the report is made.
     if cancel_timer := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
         cancel_timer(item=item)
-    from pabal._testing.failure_pages import save_pictures
-    from pabal.cluster._autopsy import autopsy
-
     starts: dict[Cluster, Start | None] = {shared.cluster: shared.start} if shared else {}
     starts.update(dict.fromkeys(own))
     texts = [autopsy(cluster, since=start) for cluster, start in starts.items()]
@@ -408,8 +396,6 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     """End a test whose application has failed."""
-    from pabal._testing.fault_runs import applications_of
-
     applications = applications_of(item)
     with nullcontext() if applications is None else applications.supervising():
         yield
@@ -419,8 +405,6 @@ def _hint_at_fixture(report: pytest.TestReport) -> None:
     """Add the right name to pytest's error for a fixture that does not exist."""
     missing = re.search(r"fixture '(pabal\w*)' not found", report.longreprtext)
     if missing and missing[1] not in __all__:
-        from pabal._base.guesses import hint
-
         known = [name for name in __all__ if name.startswith("pabal_")]
         way = hint("fixtures", missing[1], known)
         report.longrepr = report.longreprtext.replace(missing[0], f"{missing[0]}{way}", 1)
@@ -435,8 +419,6 @@ def _search(config: pytest.Config) -> FaultSearch:
 
 
 def _marked(request: pytest.FixtureRequest, marker: str) -> dict[str, Any]:
-    from pabal._testing.options import marked
-
     return marked(request.node, marker)
 
 
@@ -448,8 +430,6 @@ def _overridden(defaults: Mapping[str, Any], **given: Any) -> dict[str, Any]:
 
 
 def _security(request: pytest.FixtureRequest) -> Security:
-    from pabal.cluster import Security
-
     given = _marked(request, "pabal_secure_cluster")
     has_sasl = any("SASL" in str(one) for one in given.get("listeners") or ["SASL"])
     if given.get("mutual_tls") or (has_sasl and given.get("mechanism", True)):
@@ -506,8 +486,6 @@ def pabal_topic_factory(
         retention: str | timedelta | None = None,
         compact: bool | None = None,
     ) -> Topic:
-        from pabal.errors import TopicAlreadyExistsError
-
         owner = _shared(request.config).owner_of(name) if isinstance(name, str) else None
         if owner:
             raise TopicAlreadyExistsError(
@@ -549,9 +527,6 @@ def pabal_registry(request: pytest.FixtureRequest, pabal_cluster: Cluster) -> It
     If ``pabal_env`` uses ``{registry_url}``, it is that registry. Its schemas then stay, because
     the serializers of the application remember their ids.
     """
-    from pabal._base.local_clusters import OWN_CLIENT_ID
-    from pabal.cluster._cluster import parts_of
-
     if (early := _shared(request.config).early) and early.registry:
         yield early.registry
         return
@@ -571,8 +546,6 @@ def pabal_application(
     The child finds the cluster in ``KAFKA_BOOTSTRAP_SERVERS``, and is stopped after the test. With
     ``@pytest.mark.pabal_faults``, it is also killed and deployed anew at exact requests.
     """
-    from pabal._testing.applications import Applications
-
     # Depending on the topic factory ends the children before the test's topics are deleted.
     has_wider = "pabal_application_factory" in request.fixturenames
     wider = _shared(request.config).applications if has_wider else None
@@ -595,8 +568,6 @@ def pabal_application_factory(
 
     The child ends with the block, or else with the session. It starts anew for a ``fresh`` test.
     """
-    from pabal._testing.applications import Applications
-
     shared, shell = _shared(request.config), _shell_variables(request.config)
     applications = Applications(pabal_cluster, is_of_test=False, shell_variables=shell)
     shared.applications = applications
@@ -611,9 +582,6 @@ def pabal_worker(pabal_cluster: Cluster, pabal_topic_factory: TopicFactory) -> I
 
     Its connectors, their offsets and the topics that they created are deleted after the test.
     """
-    from pabal.cluster._cluster import parts_of
-    from pabal.connect._hosting import Hosting
-
     # Depending on the topic factory ends the connectors before the test's topics are deleted.
     worker = pabal_cluster.worker(offsets_topic=_unique_name("connect-offsets"))
     yield worker
@@ -627,8 +595,6 @@ def pabal_streams() -> type[TestDriver]:
 
     See `pabal.streams.TestDriver`.
     """
-    from pabal.streams import TestDriver
-
     return TestDriver
 
 
@@ -653,9 +619,6 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         security: Security | None = None,
         like_kafka: bool | str | None = None,
     ) -> Cluster:
-        from pabal._protocol.like_kafka import within
-        from pabal.cluster._cluster import Cluster, parts_of
-
         is_marked = request.node.get_closest_marker("pabal_secure_cluster")
         if security is None and is_marked and "pabal_secure_cluster" not in request.fixturenames:
             security = _security(request)
@@ -715,8 +678,6 @@ def pabal_async_topic_factory(pabal_topic_factory: TopicFactory) -> AsyncTopicFa
         retention: str | timedelta | None = None,
         compact: bool | None = None,
     ) -> Topic:
-        import asyncio
-
         return await asyncio.to_thread(
             pabal_topic_factory,
             name,
@@ -745,8 +706,6 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
         security: Security | None = None,
         like_kafka: bool | str | None = None,
     ) -> Cluster:
-        import asyncio
-
         return await asyncio.to_thread(
             pabal_cluster_factory,
             brokers,
@@ -764,9 +723,6 @@ def pabal_async_cluster_factory(pabal_cluster_factory: ClusterFactory) -> AsyncC
 
 def _delete(cluster: Cluster, name: str) -> None:
     """Delete a topic, unless the test already deleted it."""
-    from pabal.cluster._cluster import parts_of
-    from pabal.errors import UnknownTopicOrPartitionError
-
     parts_of(cluster).repair()
     try:
         cluster.delete_topic(name, force=True)

@@ -12,6 +12,7 @@ from datetime import datetime
 from typing import Any, NoReturn, TypeVar, overload
 
 from pabal._base.local_clusters import ClusterHandle
+lazy from pabal.errors import InvalidTopicError
 
 __all__ = [
     "INT32",
@@ -273,8 +274,6 @@ def topic_name(value: object) -> str:
     """
     name = text(value, "a topic")
     if not _TOPIC.fullmatch(name) or name in (".", ".."):
-        from pabal.errors import InvalidTopicError
-
         if is_address(name):
             address = name.rpartition("@")[2]  # A password may stand before it.
             raise InvalidTopicError(

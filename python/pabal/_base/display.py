@@ -11,6 +11,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TextIO
 
+lazy import wcwidth
+lazy from tqdm import tqdm
+
 from pabal._base.libraries import library
 from pabal._base.real_time import monotonic
 
@@ -185,8 +188,6 @@ def text_width(text: str) -> int:
     """
     if text.isascii():
         return len(text)
-    import wcwidth
-
     return wcwidth.width(text, control_codes="ignore")
 
 
@@ -237,8 +238,6 @@ def progress_line(*beside: TextIO) -> Iterator[Callable[[float | None, str], Non
 
 
 def _new_bar(file: TextIO) -> Any:
-    from tqdm import tqdm
-
     class Bar(tqdm):  # type: ignore[type-arg]
         """Without tqdm's thread, and without its lock for processes, which may start one."""
 

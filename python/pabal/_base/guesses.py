@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import Any, NoReturn, cast
 
 from pabal._base.habits import LINES, SYNONYMS
+lazy from pabal import _core
 
 __all__ = [
     "GuidingModule",
@@ -95,8 +96,6 @@ def _likeness(one: str, other: str) -> float:
 
 
 def _edit_distance(one: str, other: str) -> int:
-    from pabal import _core
-
     return _core.edit_distance(_encoded(one), _encoded(other))
 
 

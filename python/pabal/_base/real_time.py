@@ -14,6 +14,7 @@ import random
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
+lazy import selectors
 
 __all__ = [
     "answer_seconds",
@@ -159,8 +160,6 @@ def is_readable_by(deadline: float | None, descriptor: int) -> bool:
     True
     >>> os.close(reader)
     """
-    import selectors
-
     with selectors.DefaultSelector() as selector:  # select() fails for descriptors above 1023.
         selector.register(descriptor, selectors.EVENT_READ)
         return bool(selector.select(None if deadline is None else time_until(deadline)))

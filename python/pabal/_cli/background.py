@@ -16,7 +16,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._cli.background_data import cluster_id_in, delete_log_directories, remove
@@ -30,11 +29,13 @@ from pabal._host.state import make_state_directory, state_directory
 from pabal._host.watchdog import start_time
 from pabal._protocol.properties import list_items
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.cluster._client_settings import Login
-    from pabal.cluster._keyring import Keyring
-    from pabal.cluster._limits import Limits
+lazy from pabal import _core
+lazy from pabal.cluster._client_settings import Login
+lazy from pabal.cluster._defaults import default_properties, keeping_properties, operating_client_id
+lazy from pabal.cluster._directory import ClusterDirectory, check_parent_of_logs, new_cluster_id
+lazy from pabal.cluster._keyring import Keyring
+lazy from pabal.cluster._limits import Limits
+lazy from pabal.cluster._process import properties_text, start_server
 
 __all__ = [
     "BackgroundBroker",
@@ -212,8 +213,6 @@ class BackgroundCluster:
 
     @cached_property
     def _keyring(self) -> Keyring | None:
-        from pabal.cluster._keyring import Keyring
-
         if (security := security_for(self.passwords, tls=self.tls)) is None:
             return None
         with user_errors():
@@ -224,8 +223,6 @@ class BackgroundCluster:
 
     def login(self, user: str | None) -> Login:
         """How an application connects; by default as the first user."""
-        from pabal.cluster._client_settings import Login
-
         if user is not None and user not in self.passwords:
             raise PabalError(f"cluster {self.name} was not created with --user {user}")
         if self._keyring is None:
@@ -235,16 +232,12 @@ class BackgroundCluster:
 
     def own_login(self, *brokers: BackgroundBroker) -> Login:
         """How the commands and the registry connect to these brokers, or to any."""
-        from pabal.cluster._client_settings import Login
-
         ports = (one.internal_port or one.port for one in brokers or self.brokers)
         servers = ",".join(f"127.0.0.1:{port}" for port in ports)
         return self._keyring.own_login(servers) if self._keyring else Login(servers)
 
     def connect(self, *brokers: BackgroundBroker) -> Client:
         """A connection to these brokers, or to any, which no fault hits."""
-        from pabal.cluster._defaults import operating_client_id
-
         credentials = self._keyring.own_credentials if self._keyring else None
         client_id = operating_client_id(self.config)
         return Client(self.own_login(*brokers).servers, client_id, credentials=credentials)
@@ -299,9 +292,6 @@ class BackgroundCluster:
         PabalError
             If a port is in use, or the name is invalid.
         """
-        from pabal.cluster._defaults import default_properties
-        from pabal.cluster._directory import ClusterDirectory, new_cluster_id
-
         if not name or name.startswith((".", "-")) or not name.replace("-", "").isalnum():
             raise PabalError(
                 f"invalid cluster name {name!r}: use letters, digits and hyphens, "
@@ -340,8 +330,6 @@ class BackgroundCluster:
         PabalError, TimeoutError
             If one cannot start; those that were started are killed.
         """
-        from pabal.cluster._directory import ClusterDirectory
-
         self._check_directory()
         self._check_data()
         make_state_directory(self.name)
@@ -375,8 +363,6 @@ class BackgroundCluster:
         return begun
 
     def _check_directory(self) -> None:
-        from pabal.cluster._directory import check_parent_of_logs
-
         if "log.dirs" not in self.config:
             with user_errors():
                 check_parent_of_logs(
@@ -395,17 +381,12 @@ class BackgroundCluster:
             )
 
     def _limits(self) -> Limits:
-        from pabal.cluster._defaults import keeping_properties
-        from pabal.cluster._limits import Limits
-
         defaults = keeping_properties(is_temporary=False, like_kafka=self.is_like_kafka)
         return Limits(self.data_dir, defaults, self.config)
 
     def _begin(
         self, broker: BackgroundBroker, config: Mapping[str, str], *, founds: bool
     ) -> tuple[subprocess.Popen[bytes], int]:
-        from pabal.cluster._process import properties_text, start_server
-
         listeners = f"PLAINTEXT://{broker.address}"
         if self._keyring is not None:
             listeners = f"CLIENT://{broker.address},INTERNAL://127.0.0.1:{broker.internal_port}"
@@ -433,8 +414,6 @@ class BackgroundCluster:
 
     def _prepare_faults(self, broker: BackgroundBroker) -> list[str]:
         """Enter a broker in the file of faults, and return the arguments of its server."""
-        from pabal import _core
-
         with self.fault_file.open("r+b") as opened:
             file = _core.FaultFile(opened.fileno(), str(self.fault_file))
             if hasattr(os, "posix_fallocate"):  # On a full disk, a hole would kill the brokers.

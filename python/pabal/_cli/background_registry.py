@@ -11,15 +11,12 @@ import sys
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._host.private import write_private
 from pabal._host.watchdog import start_time
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.cluster._client_settings import Login
+lazy from pabal.cluster._client_settings import Login, java_properties_text, settings_for
 
 __all__ = ["BackgroundRegistry"]
 
@@ -55,8 +52,6 @@ class BackgroundRegistry:
 
         It asks for a password if the cluster does.
         """
-        from pabal.cluster._client_settings import java_properties_text, settings_for
-
         settings, log = folder / "registry.properties", folder / "registry.log"
         protection = {"http.open": "true"}
         if has_users:

@@ -10,6 +10,7 @@ from functools import partial
 
 from pabal._cli.parser import CommandParser
 from pabal._host.programs import native_program
+lazy from pabal._cli.container.start import become_server
 
 __all__ = ["add_options"]
 
@@ -62,8 +63,6 @@ def _run(parser: CommandParser, options: Namespace) -> int:
     if options.from_environment:
         # A container's first process loses an unhandled signal. A blocked one reaches the server.
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-        from pabal._cli.container.start import become_server
-
         become_server(file, options.ready_url_file, options.passed)
     if options.ready_url_file:
         parser.error("--ready-url-file needs --from-environment")

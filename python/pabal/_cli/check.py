@@ -9,6 +9,11 @@ from pabal._cli.connection import administrator
 from pabal._cli.findings import exit_status, print_findings
 from pabal._cli.parser import CommandParser
 from pabal._cli.terminal import print_json
+lazy from pabal._cli.check_replacement import check_replacement
+lazy from pabal._client.requests.security import may_hide
+lazy from pabal._health.finding import SCOPE
+lazy from pabal._health.findings import check_cluster
+lazy from pabal.admin._admin import client_of
 
 __all__ = ["add_check_command"]
 
@@ -35,18 +40,11 @@ def add_check_command(parser: CommandParser) -> None:
 def _check(options: Namespace) -> int:
     wait = min(options.timeout / 2, _LONGEST_WAIT_SECONDS)
     if options.replace:
-        from pabal._cli.check_replacement import check_replacement
-
         return check_replacement(options, wait)
     return _check_health(options, wait)
 
 
 def _check_health(options: Namespace, wait: float) -> int:
-    from pabal._client.requests.security import may_hide
-    from pabal._health.finding import SCOPE
-    from pabal._health.findings import check_cluster
-    from pabal.admin._admin import client_of
-
     with administrator(options) as admin:
         findings = check_cluster(admin, wait)
         is_partial = may_hide(client_of(admin).within(wait))

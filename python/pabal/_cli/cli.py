@@ -14,6 +14,11 @@ from importlib import import_module
 
 from pabal._cli.parser import DEFAULT_ADDRESS, CommandParser
 from pabal._protocol.java_options import KERBEROS_FILE, java_option
+lazy from pabal._base.version import version_line
+lazy from pabal._cli.completion import completion
+lazy from pabal._cli.kafka.tool import main as kafka_tool
+lazy from pabal._cli.terminal import discard_output, print_error
+lazy from pabal.errors import PabalError
 
 __all__ = ["main"]
 
@@ -87,8 +92,6 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
     if owns_process and kerberos_file and not os.environ.get("KRB5_CONFIG"):
         os.environ["KRB5_CONFIG"] = kerberos_file
     if words and words[0].startswith("kafka-"):
-        from pabal._cli.kafka.tool import main as kafka_tool
-
         return kafka_tool(words[0], words[1:])
     command = next((word for word in words if not word.startswith("-")), "")
     # Only the help and the errors of `pabal` itself list the other commands.
@@ -100,8 +103,6 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
         gc.freeze()
         gc.enable()
     if options.version:
-        from pabal._base.version import version_line
-
         print(version_line())
         return 0
     try:
@@ -111,17 +112,11 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
     except KeyboardInterrupt:
         return 130
     except BrokenPipeError:
-        from pabal._cli.terminal import discard_output
-
         discard_output()
         return 0
     except Exception as error:
-        from pabal.errors import PabalError
-
         if not isinstance(error, PabalError | OSError | TimeoutError):
             raise
-        from pabal._cli.terminal import print_error
-
         print_error(error)
         if f"{DEFAULT_ADDRESS}: connection refused" in str(error):
             print_error("to use another broker, pass -b HOST:PORT")
@@ -162,7 +157,5 @@ def _parser(command: str | None, *, is_alone: bool = False) -> CommandParser:
 
 
 def _print_completion(options: Namespace) -> int:
-    from pabal._cli.completion import completion
-
     print(completion(_parser(None), options.shell), end="")
     return 0

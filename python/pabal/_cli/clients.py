@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import Namespace
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from pabal._base.arguments import INT32
 from pabal._cli.client_properties import client_settings
@@ -14,10 +14,8 @@ from pabal._cli.parser import CommandParser, settings_in
 from pabal._client.client_config import SECURITY
 from pabal._client.settings import Setting
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:  # Both are slow to import, and most commands need only one.
-    from pabal._client.consuming.consumer import Consumer
-    from pabal._client.producing.producer import Producer
+lazy from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.producing.producer import Producer
 
 __all__ = [
     "add_client_config",

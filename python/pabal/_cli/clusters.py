@@ -36,6 +36,11 @@ from pabal._cli.terminal import print_json, print_table
 from pabal._protocol.like_kafka import RELEASE_SETTING
 from pabal._protocol.properties import broker_properties
 from pabal.errors import PabalError
+lazy from pabal.admin._admin import Admin
+lazy from pabal.cluster._client_settings import settings_for
+lazy from pabal.cluster._defaults import operating_client_id
+lazy from pabal.cluster._limits import updated
+lazy from pabal.cluster._racks import rack_names
 
 __all__ = ["add_options"]
 
@@ -188,10 +193,6 @@ def _up(options: Namespace) -> int:
 
 def _add_users(cluster: BackgroundCluster, timeout: float) -> None:
     """Return when every broker knows the users."""
-    from pabal.admin._admin import Admin
-    from pabal.cluster._client_settings import settings_for
-    from pabal.cluster._defaults import operating_client_id
-
     def connect(*brokers: BackgroundBroker) -> Admin:
         login = settings_for("pabal", cluster.own_login(*brokers))
         return Admin(**login, client_id=operating_client_id(cluster.config))
@@ -228,8 +229,6 @@ def _start_registry(cluster: BackgroundCluster, wanted_port: int | None, timeout
 
 
 def _assign_racks(cluster: BackgroundCluster, names: str) -> None:
-    from pabal.cluster._racks import rack_names
-
     try:
         racks = rack_names([name.strip() for name in names.split(",")], len(cluster.brokers))
     except ValueError as error:
@@ -240,8 +239,6 @@ def _assign_racks(cluster: BackgroundCluster, names: str) -> None:
 
 def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[str, str]) -> None:
     """Apply the options of ``up`` to a cluster that exists, as far as that is possible."""
-    from pabal.cluster._limits import updated
-
     name, brokers = cluster.name, len(cluster.brokers)
     if options.brokers not in (None, brokers):
         raise PabalError(
@@ -317,8 +314,6 @@ def _down(options: Namespace) -> int:
 
 
 def _env(options: Namespace) -> int:
-    from pabal.cluster._client_settings import settings_for
-
     cluster = BackgroundCluster.load(options.name)
     settings = settings_for("librdkafka", cluster.login(options.user))
     registry_url = cluster.registry.url_with_login if cluster.registry else None

@@ -14,6 +14,7 @@ from pabal._client.requests import Client
 from pabal._protocol.properties import ConfigOperation, property_text
 from pabal.config import BROKER
 from pabal.errors import InvalidConfigError, PabalError
+lazy from pabal.config import GROUP, TOPIC
 
 __all__ = ["add_options", "shown_value", "with_nearest_setting"]
 
@@ -121,8 +122,6 @@ def with_nearest_setting(
     error: InvalidConfigError, resource: str, names: Iterable[str]
 ) -> InvalidConfigError:
     """The same error, with the nearest name if one of ``names`` is not a setting."""
-    from pabal.config import BROKER, GROUP, TOPIC
-
     known = {"topic": TOPIC, "broker": BROKER, "group": GROUP}[resource]
     for name in names:
         if name not in known:

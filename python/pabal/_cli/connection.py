@@ -9,7 +9,7 @@ import os
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import INT32, address_text
 from pabal._base.real_time import attempts, monotonic
@@ -22,10 +22,11 @@ from pabal.errors import (
     PabalError,
     UnknownTopicOrPartitionError,
 )
-
-if TYPE_CHECKING:
-    from pabal._protocol.descriptions import ClusterDescription
-    from pabal.admin._admin import Admin
+lazy from pabal._cli.client_properties import client_settings, properties_of, settings_of
+lazy from pabal._client.client_config import ADMIN, SECURITY
+lazy from pabal._client.client_security import with_defaults
+lazy from pabal._protocol.descriptions import ClusterDescription
+lazy from pabal.admin._admin import Admin
 
 __all__ = [
     "active_controller",
@@ -69,15 +70,11 @@ def connection_settings(options: Namespace) -> dict[str, Any]:
 
 def security_settings(options: Namespace) -> dict[str, Any]:
     """Those of them that are for TLS and SASL, which every client takes."""
-    from pabal._client.client_config import SECURITY
-
     return {name: value for name, value in _configured(options).items() if name in SECURITY}
 
 
 def command_properties(options: Namespace) -> dict[str, str]:
     """The properties of ``--command-config``. The file is read once: it may be a pipe."""
-    from pabal._cli.client_properties import properties_of
-
     if "command_properties" not in options:
         with user_errors():
             options.command_properties = properties_of(options.command_config)
@@ -90,10 +87,6 @@ def _configured(options: Namespace) -> dict[str, Any]:
     if not words and options.command_config is None:
         return {}
     if "configured" not in options:
-        from pabal._cli.client_properties import client_settings, settings_of
-        from pabal._client.client_config import ADMIN
-        from pabal._client.client_security import with_defaults
-
         with user_errors():
             given = client_settings(settings_in(words).items(), ADMIN)
             given = {name: given[name] for name in given.keys() & {*ADMIN, "bootstrap_servers"}}
@@ -105,8 +98,6 @@ def _configured(options: Namespace) -> dict[str, Any]:
 @contextmanager
 def administrator(options: Namespace) -> Iterator[Admin]:
     """An admin client of the cluster that a command is for, with the command's time limit."""
-    from pabal.admin._admin import Admin
-
     settings = connection_settings(options)
     settings["default_api_timeout_ms"] = min(options.timeout * 1000, INT32)
     servers = active_controller(options, settings) or servers_of(options)

@@ -8,17 +8,16 @@ import time
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._cli.connection import administrator, connection_settings, servers_of, user_errors
 from pabal._cli.http_options import add_http_options, http_options
 from pabal._cli.parser import CommandParser, port
 from pabal._host.ending import interrupted_by_sigterm
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._console import Console
-    from pabal.registry._client import RegistryClient
+lazy from pabal._cli.console_demo import airport
+lazy from pabal._console import Console
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["add_options"]
 
@@ -79,8 +78,6 @@ def _serve(options: Namespace) -> None:
 
 @contextmanager
 def _of_cluster(options: Namespace, served: dict[str, Any]) -> Iterator[Console]:
-    from pabal._console import Console
-
     with user_errors():
         settings = connection_settings(options)
         console = Console(servers_of(options), registry=_registry(options), **served, **settings)
@@ -91,8 +88,6 @@ def _of_cluster(options: Namespace, served: dict[str, Any]) -> Iterator[Console]
 
 
 def _registry(options: Namespace) -> RegistryClient | None:
-    from pabal.registry._client import RegistryClient
-
     login: dict[str, Any] = http_options(options)
     if options.registry is not None:
         return RegistryClient(options.registry, timeout=_REGISTRY_SECONDS, **login)
@@ -106,8 +101,6 @@ def _registry(options: Namespace) -> RegistryClient | None:
 
 @contextmanager
 def _of_demo(options: Namespace, served: dict[str, Any]) -> Iterator[Console]:
-    from pabal._cli.console_demo import airport
-
     for name in ("bootstrap_server", "command_config", "registry", *http_options(options)):
         if getattr(options, name) is not None:
             raise PabalError(f"--demo starts its own cluster and registry; omit {_option(name)}")

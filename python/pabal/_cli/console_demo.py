@@ -14,17 +14,15 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._cli.demo_flights import Flight, flight_schemas, sample_flights
 from pabal.cluster._cluster import Cluster, parts_of
 from pabal.errors import PabalError
 from pabal.registry._client import RegistryClient
 from pabal.streams import Streams, col, record
-
-if TYPE_CHECKING:
-    from pabal._client.settings import PartitionerName
-    from pabal._console import Console
+lazy from pabal._client.settings import PartitionerName
+lazy from pabal._console import Console
 
 __all__ = ["Airport", "airport"]
 

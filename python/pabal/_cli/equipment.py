@@ -5,7 +5,6 @@ from __future__ import annotations
 import secrets
 from argparse import ArgumentTypeError, Namespace
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING
 
 from pabal._base.arguments import topic_name
 from pabal._base.plurals import counted
@@ -15,9 +14,8 @@ from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._protocol.like_kafka import is_release_word, like_kafka_of
 from pabal.errors import PabalError, TopicAlreadyExistsError
-
-if TYPE_CHECKING:
-    from pabal.cluster import Security
+lazy from pabal.cluster import Security
+lazy from pabal.cluster._environment import chosen_variables, usual_variables
 
 __all__ = [
     "add_equipment_options",
@@ -121,8 +119,6 @@ def security_for(passwords: Mapping[str, str], *, tls: bool) -> Security | None:
     """Return the security of a cluster whose users may do everything; None for an open one."""
     if not passwords and not tls:
         return None
-    from pabal.cluster import Security  # Slow to import.
-
     with user_errors():
         return Security(
             tls=tls, users=passwords, mechanism="SCRAM-SHA-512" if passwords else None, acls=False
@@ -133,8 +129,6 @@ def variables_for(
     options: Namespace, settings: Mapping[str, str], registry_url: str | None
 ) -> dict[str, str]:
     """Return the usual environment variables, and those of ``--env``."""
-    from pabal.cluster._environment import chosen_variables, usual_variables
-
     with user_errors():
         chosen = chosen_variables(options.env, settings, registry_url)
     return usual_variables(settings, registry_url) | chosen

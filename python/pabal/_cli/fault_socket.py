@@ -13,7 +13,7 @@ import socket
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal import _core
 from pabal._client.requests import Client
@@ -21,9 +21,7 @@ from pabal._host import watchdog
 from pabal.cluster._faults.table import FaultTable
 from pabal.cluster._faults.target import OWN_CLIENT_ID
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.cluster._local_backend import LocalBackend
+lazy from pabal.cluster._local_backend import LocalBackend
 
 __all__ = ["VARIABLE", "RunTarget", "serving_faults"]
 

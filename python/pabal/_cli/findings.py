@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from pabal._base.display import printable
 from pabal._cli.terminal import coloured
-
-if TYPE_CHECKING:
-    from pabal._health.finding import Finding
+lazy from pabal._health.finding import Finding
 
 __all__ = ["exit_status", "print_findings"]
 

@@ -9,6 +9,7 @@ from pabal._cli.connection import connected, nearest_topic
 from pabal._cli.parser import CommandParser, partition
 from pabal._cli.terminal import confirm, print_json, printable
 from pabal._client import requests
+lazy from pabal._protocol.descriptions import TopicPartition
 
 __all__ = ["add_give_up_command"]
 
@@ -30,8 +31,6 @@ def add_give_up_command(parser: CommandParser) -> None:
 
 
 def _give_up(options: Namespace) -> int:
-    from pabal._protocol.descriptions import TopicPartition
-
     damaged = TopicPartition(options.topic, options.partition)
     name = f"{options.topic}-{options.partition}"
     with connected(options) as admin:

@@ -6,7 +6,7 @@ import warnings
 from argparse import Namespace
 from collections.abc import Collection, Sequence
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._cli.connection import connected
 from pabal._cli.parser import CommandParser, did_you_mean, node_id
@@ -14,9 +14,7 @@ from pabal._cli.terminal import print_json, print_table, size_text
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._protocol.descriptions import LogDir, ReplicaLog
+lazy from pabal._protocol.descriptions import LogDir, ReplicaLog
 
 __all__ = ["add_log_dirs_command"]
 

@@ -6,6 +6,8 @@ import ctypes
 import os
 import sys
 
+lazy import psutil
+
 __all__ = ["Orphans"]
 
 _PR_SET_CHILD_SUBREAPER = 36
@@ -40,6 +42,4 @@ def _set_adopting(wanted: bool) -> None:
 
 
 def _children() -> set[int]:
-    import psutil
-
     return {child.pid for child in psutil.Process().children()}

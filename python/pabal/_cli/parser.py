@@ -15,6 +15,7 @@ from pabal._base.habits import COMMANDS, OPTIONS
 from pabal._base.notices import warn
 from pabal._base.sizes import bytes_in
 from pabal._cli.examples import EXAMPLES
+lazy from pabal.errors import PabalError
 
 __all__ = [
     "DEFAULT_ADDRESS",
@@ -207,8 +208,6 @@ def name_value_pairs(words: Iterable[str]) -> Iterator[tuple[str, str]]:
     for word in words:
         name, equals, value = word.partition("=")
         if not equals or not name:
-            from pabal.errors import PabalError
-
             # What follows another separator may be a password.
             shown = re.sub(r"(?s)([:\s]).+", r"\1…", word)
             raise PabalError(f"invalid setting {shown!r}: expected NAME=VALUE")
@@ -246,8 +245,6 @@ def topic_partitions(word: str) -> tuple[str, list[int] | None]:
     try:
         return topic, [int(number) for number in numbers.split(",")]
     except ValueError:
-        from pabal.errors import PabalError
-
         raise PabalError(f"invalid partitions in {word!r}: expected e.g. {topic}:0,1") from None
 
 

@@ -10,7 +10,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from io import BufferedReader
 from itertools import chain, compress, groupby, islice, repeat
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
+lazy import tempfile
 
 from pabal import _core
 from pabal._base.display import progress_line
@@ -29,15 +30,25 @@ from pabal._cli.text_serializers import (
 from pabal._client.producing.producer import Producer, core_of
 from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Serializer, serialized
+from pabal._rows.json_values import from_json
+from pabal._rows.registry_formats import PARTS
 from pabal.errors import KafkaError, PabalError
 from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
-from pabal._rows.json_values import from_json
-from pabal._rows.registry_formats import PARTS
-
-if TYPE_CHECKING:  # These are slow to import, and plain lines need none of them.
-    from pabal._cli.produced_keys import ProducedKeys
-    from pabal.tables._files.csv_rows import CsvFormat
+lazy from pabal._cli.produced_keys import ProducedKeys
+lazy from pabal._cli.records import record_of
+lazy from pabal._keys.fields import column_of
+lazy from pabal._rows import changes
+lazy from pabal._rows.column_types import type_named
+lazy from pabal.tables import TopicConfig
+lazy from pabal.tables._files.csv_blocks import read_csv
+lazy from pabal.tables._files.csv_rows import CsvFormat
+lazy from pabal.tables._files.file_rows import BadRowError
+lazy from pabal.tables._files.text_files import csv_keys, keys_of
+lazy from pabal.tables._search.schema_use import names_a_schema
+lazy from pabal.tables._writing.exports import refuse_export
+lazy from pabal.tables._writing.record_times import TimeCheck
+lazy from pabal.tables._writing.topic_schemas import TopicSchemas
 
 __all__ = ["add_options"]
 
@@ -167,8 +178,6 @@ def _produce(options: Namespace) -> int:
                     f"echo hello | pabal produce {options.topic}"
                 ) from None
         if options.format == "csv" and not file.seekable():  # CSV is read twice.
-            import tempfile  # It is slow to import.
-
             copy = stack.enter_context(tempfile.TemporaryFile())
             shutil.copyfileobj(file, copy)
             copy.seek(0)
@@ -176,8 +185,6 @@ def _produce(options: Namespace) -> int:
         serializers = serializers_of(options) | _registered_serializers(options)
         keys = None
         if options.format == "json" or options.key is not None or options.key_separator is not None:
-            from pabal._cli.produced_keys import ProducedKeys
-
             keys = ProducedKeys(options, has_serializer="key" in serializers)
             serializers |= keys.serializers()
         producer = stack.enter_context(open_producer(options, "pabal-produce"))
@@ -208,14 +215,10 @@ def _produce(options: Namespace) -> int:
 
 def _registered_serializers(options: Namespace) -> dict[str, Serializer]:
     """The serializers for the topic's schemas, where the user has chosen none."""
-    from pabal.tables._search.schema_use import names_a_schema
-
     chosen = list(serializers_of(options))
     login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
     with user_errors():
         if registry := registry_of(options):
-            from pabal.tables._writing.topic_schemas import TopicSchemas
-
             schemas = TopicSchemas(options.topic, registry, chosen, login)
             return {part: one for part in PARTS if (one := schemas.serializer(part))}
         is_text = options.format != "json" and "value" not in chosen
@@ -228,8 +231,6 @@ def _registered_serializers(options: Namespace) -> dict[str, Serializer]:
 
 
 def _refuse_export(options: Namespace, names: Collection[str]) -> None:
-    from pabal.tables._writing.exports import refuse_export
-
     if not options.value_serializer:
         refuse_export(options.topic, names, "--value-serializer json")
 
@@ -277,9 +278,6 @@ def _checking_times(
     batches: Iterable[Lines], admin: Client, topic: str, now: int
 ) -> Iterator[Lines]:
     """The lines up to the first whose timestamp is refused."""
-    from pabal.tables import TopicConfig
-    from pabal.tables._writing.record_times import TimeCheck
-
     check = TimeCheck(topic, TopicConfig(lambda: admin, topic), now, "--no-check-times")
     allowed = range(0)
 
@@ -308,8 +306,6 @@ def _csv_format(options: Namespace) -> CsvFormat | None:
     with user_errors():
         check_encoding(options.encoding)
         if options.format == "csv":
-            from pabal.tables._files.csv_rows import CsvFormat
-
             (form := CsvFormat(**given)).check_format()
             return form
     if any(one not in (None, (), {}) for one in given.values()):
@@ -363,8 +359,6 @@ def _split(batches: Iterable[Lines], separator: str) -> Iterator[Lines]:
 
 
 def _of_dump(batches: Iterable[Lines]) -> Iterator[Lines]:
-    from pabal._cli.records import record_of
-
     for lines in batches:
         for parsed in _converted(lines, "values", map(record_of, lines.values)):
             yield from runs_of(parsed.numbers, parsed.values)
@@ -372,9 +366,6 @@ def _of_dump(batches: Iterable[Lines]) -> Iterator[Lines]:
 
 def _keyed_json(batches: Iterable[Lines], produced: ProducedKeys) -> Iterator[Lines]:
     """Each JSON line as it is, with the key from its fields."""
-    from pabal._keys.fields import column_of
-    from pabal.tables._files.text_files import keys_of
-
     recipe = None
 
     def key_of(line: bytes) -> bytes | None:
@@ -409,12 +400,6 @@ def _csv_batches(
 
     If a row is bad, none is sent.
     """
-    from pabal.tables._files.csv_blocks import read_csv
-    from pabal.tables._files.file_rows import BadRowError
-    from pabal.tables._files.text_files import csv_keys
-    from pabal._rows import changes
-    from pabal._rows.column_types import type_named
-
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
     try:
         table, kinds, texts = read_csv(reader, form, key_fields)

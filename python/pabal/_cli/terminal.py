@@ -6,8 +6,12 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
+lazy import json
+
+lazy from termcolor import colored
 
 from pabal._base.display import aligned, printable, size_text
+from pabal.errors import KafkaError, PabalError
 
 __all__ = [
     "coloured",
@@ -35,8 +39,6 @@ def coloured(text: str, colour: str) -> str:
     """
     if not (text and colour):
         return text
-    from termcolor import colored
-
     if colour in _ATTRIBUTES:
         return colored(text, attrs=[_ATTRIBUTES[colour]])
     return colored(text, colour)
@@ -51,15 +53,11 @@ def confirmed(question: str, stream: TextIO) -> bool:
 def confirm() -> None:
     """On a terminal, end the command unless the user wants to go on after a warning."""
     if sys.stdin.isatty() and not confirmed("Continue?", sys.stderr):
-        from pabal.errors import PabalError
-
         raise PabalError("nothing was changed")
 
 
 def print_error(error: object) -> None:
     """Print an error message on the standard error."""
-    from pabal.errors import KafkaError
-
     # A broker's message may repeat a name that somebody else chose.
     message = printable(error) if isinstance(error, KafkaError) else error
     print(coloured("pabal:", "red" if sys.stderr.isatty() else ""), message, file=sys.stderr)
@@ -103,8 +101,6 @@ def print_json(document: object) -> int:
     ]
     0
     """
-    import json
-
     print(json.dumps(document, indent=2))
     return 0
 

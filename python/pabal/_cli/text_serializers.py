@@ -6,7 +6,7 @@ import os
 from argparse import Namespace
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Literal, get_args
+from typing import Literal, get_args
 from uuid import UUID
 
 from pabal._cli.parser import CommandParser
@@ -14,9 +14,7 @@ from pabal._client.serializing.serializers import FORMATS, Format, Serializer
 from pabal._keys.binary_numbers import number_in
 from pabal._protocol.records import Record
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._rows.registry_formats import Decoder
+lazy from pabal._rows.registry_formats import Decoder
 
 __all__ = [
     "add_registry_option",

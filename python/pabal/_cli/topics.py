@@ -27,6 +27,10 @@ from pabal.errors import (
     LeaderNotAvailableError,
     TopicAlreadyExistsError,
 )
+lazy from pabal._partitioning.backlogs import TO_THE_END
+lazy from pabal._partitioning.examination import LIMIT, examination_of
+lazy from pabal.tables._clearing import clear
+lazy from pabal.tables._reading.scan import Scan
 
 __all__ = ["add_options"]
 
@@ -237,10 +241,6 @@ def _print_description(topic: dict[str, Any]) -> None:
 
 
 def _keys(options: Namespace) -> int:
-    from pabal._partitioning.backlogs import TO_THE_END  # These are slow to import.
-    from pabal._partitioning.examination import LIMIT, examination_of
-    from pabal.tables._reading.scan import Scan
-
     login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
     reading = TO_THE_END | {"timeout": options.timeout, "registry": registry_of(options)}
     limit = LIMIT if options.limit is None else options.limit
@@ -286,8 +286,6 @@ def _alter(parser: CommandParser, options: Namespace) -> int:
 
 
 def _clear(options: Namespace) -> int:
-    from pabal.tables._clearing import clear  # Slow to import.
-
     with connected(options) as admin:
         requests.own_topics.guard(admin, "clear", options.names, options.force)
         for name in options.names:  # With a misspelled name, no topic is cleared.

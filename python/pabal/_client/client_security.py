@@ -18,6 +18,8 @@ from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_va
 from pabal._client.read_only import refusal
 from pabal._protocol.java_options import JAAS_FILE, java_option
 from pabal._protocol.properties import property_text, read_properties
+from pabal.errors import InvalidConfigError
+lazy from pabal._client.client_tokens import TokenRefresh, token_of_provider
 
 __all__ = ["ClientSecurity", "broker_settings", "logs_in", "uses_kerberos", "with_defaults"]
 
@@ -109,8 +111,6 @@ class ClientSecurity:
         if is_read_only:
             self.credentials.make_read_only()
         if settings.keys() & _CALLBACKS:
-            from pabal._client.client_tokens import TokenRefresh
-
             refresh = TokenRefresh(_token_callback(settings), self.credentials)
             self._stop = weakref.finalize(self, refresh.stop)
 
@@ -325,14 +325,10 @@ def _for_the_core(given: _Settings) -> dict[str, str]:
 
 
 def _unreadable(what: str, path: str, reason: str | None) -> Exception:
-    from pabal.errors import InvalidConfigError
-
     return InvalidConfigError(f"cannot read {what} {path}: {reason}")
 
 
 def _token_callback(settings: _Settings) -> Callable[[], object]:
-    from pabal._client.client_tokens import token_of_provider
-
     if "oauth_cb" in settings:
         return partial(settings["oauth_cb"], settings.get("sasl_oauthbearer_config"))
     if "sasl_oauth_token_provider" in settings:

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from datetime import datetime
 from typing import Any
+lazy import asyncio
 
 from pabal import _core
 from pabal._base.real_time import backoff, since_1970
@@ -94,8 +95,6 @@ def _result(returned: object) -> object:
     """The result of a call, which may have to be awaited."""
     if not inspect.isawaitable(returned):
         return returned
-    import asyncio
-
     async def wait(pending: Awaitable[object]) -> object:
         return await pending
 

@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from datetime import timedelta
 from os import PathLike
 from typing import (
-    TYPE_CHECKING,
     Annotated,
     Any,
     Literal,
@@ -18,10 +17,8 @@ from typing import (
 
 from pabal._base.arguments import GroupName, TopicName
 from pabal._protocol.partitions import TopicPartition
-
-if TYPE_CHECKING:
-    from pabal._client.serializing.serializers import Deserializer, Format, Serializer
-    from pabal._protocol.positions import Position
+lazy from pabal._client.serializing.serializers import Deserializer, Format, Serializer
+lazy from pabal._protocol.positions import Position
 
 __all__ = [
     "AdminSettings",

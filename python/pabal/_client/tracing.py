@@ -12,12 +12,12 @@ from pabal._base.arguments import GroupName, flag, items, named
 from pabal._base.libraries import library
 from pabal._client.running.results import await_result, wait_for_result
 from pabal._client.running.work import is_async
+lazy from pabal._base.version import __version__
+lazy from pabal._core import DeliveryFuture
 
 if TYPE_CHECKING:
     from opentelemetry.context import Context
     from opentelemetry.trace import Link, Span, Tracer
-
-    from pabal._core import DeliveryFuture
 
 __all__ = ["processing"]
 
@@ -223,8 +223,6 @@ def _tracer() -> Tracer:
     """It follows a tracer provider that the program sets later."""
     library("opentelemetry.trace", "opentelemetry-api")
     from opentelemetry import trace
-
-    from pabal._base.version import __version__  # It is slow to import.
 
     return trace.get_tracer("pabal", __version__)
 

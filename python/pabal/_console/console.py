@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Self, Unpack
+from typing import Self, Unpack
 
 from pabal._base.arguments import Connected, flag, text
 from pabal._base.duration import Duration, seconds
@@ -22,10 +22,8 @@ from pabal._http.proxies import hub_url
 from pabal._http.server import is_loopback
 from pabal.errors import PabalError
 from pabal.registry._client import RegistryClient
-
-if TYPE_CHECKING:
-    from pabal._client.settings import AdminSettings
-    from pabal._console.local_cluster import Breakable
+lazy from pabal._client.settings import AdminSettings
+lazy from pabal._console.local_cluster import Breakable
 
 __all__ = ["Console"]
 

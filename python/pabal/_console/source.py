@@ -6,7 +6,7 @@ import copy
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import Any, Protocol, cast
 
 from pabal._base.arguments import address_text
 from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text
@@ -14,11 +14,9 @@ from pabal._console.variables import variable_of
 from pabal._health.layout import monitor
 from pabal.admin._admin import Admin
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._console.local_cluster import Breakable
-    from pabal._protocol.descriptions import BrokerNode
-    from pabal.registry._client import RegistryClient
+lazy from pabal._console.local_cluster import Breakable
+lazy from pabal._protocol.descriptions import BrokerNode
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["TIMEOUT", "Source"]
 

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._health.finding import Finding, Severity, named, summed, unchecked
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.connect import Connectors, ConnectorStatus
+lazy from pabal.connect import Connectors, ConnectorStatus
 
 __all__ = [
     "STANDALONE",
@@ -44,8 +42,6 @@ def find_groups(topics: Collection[str]) -> tuple[list[str], list[str]]:
 
 def open_connectors(connection: Mapping[str, Any], group: str, timeout: float) -> Connectors:
     """Return a client, which creates no topic and joins no group."""
-    from pabal.connect._control import Connectors  # Slow to import.
-
     return Connectors(group=None if group == STANDALONE else group, timeout=timeout, **connection)
 
 

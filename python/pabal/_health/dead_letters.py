@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal._base.plurals import counted
 from pabal._client import requests
@@ -17,10 +17,8 @@ from pabal._health.offsets import offsets_at
 from pabal.admin._admin import connection_of
 from pabal.errors import KafkaError
 from pabal.tables._search.topic_search import newest
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
-    from pabal.tables._search.report import Found
+lazy from pabal.admin._admin import Admin
+lazy from pabal.tables._search.report import Found
 
 __all__ = ["DeadLetters", "Waiting", "of_dead_letters", "of_waiting", "read_dead_letters"]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from pabal import errors
 from pabal._base.arguments import LOG_END
@@ -13,9 +12,7 @@ from pabal._client.requests import Client
 from pabal._health.layout import Layout, monitor
 from pabal._protocol.descriptions import LogDir, ReplicaLog, TopicPartition
 from pabal.admin._balancing.state import replica_sizes
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["Disks", "read_disks"]
 

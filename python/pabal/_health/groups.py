@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._client import requests
@@ -17,9 +16,7 @@ from pabal._health.lag import Groups, GroupState, Lag, Position, Rest
 from pabal._health.layout import Layout, monitor
 from pabal._protocol.descriptions import GroupDescription, GroupListing
 from pabal.errors import KafkaError
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["read_groups"]
 

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._client.requests import Client
 from pabal._client.requests.offsets import Span, spans
 from pabal._health.layout import Layout, monitor
 from pabal._protocol.descriptions import TopicPartition
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["Offsets", "Span", "offsets_at", "read_offsets"]
 

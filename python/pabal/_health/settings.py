@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._client.requests import Client, configs
@@ -13,9 +12,7 @@ from pabal.admin._balancing.throttles import LISTS, RATES
 from pabal.admin._links.broker_status import survey_of
 from pabal.admin._links.status import Concerns, concerns_of
 from pabal.errors import UnknownTopicOrPartitionError
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["TOPIC_SETTINGS", "Settings", "read_settings"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal._base import real_time
 from pabal._base.arguments import LOG_END
@@ -18,9 +18,7 @@ from pabal._client.requests.transactions import (
 )
 from pabal._health.layout import Layout, monitor
 from pabal._protocol.descriptions import TopicPartition, TransactionDescription
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["Hold", "OpenTransaction", "Transactions", "read_transactions"]
 

@@ -6,6 +6,8 @@ import os
 import tempfile
 from contextlib import suppress
 
+lazy from pabal import _core
+
 _STDERR = 2
 _ADVICE = 'With Cluster(isolation="process"), the crash of a broker does not end Python.'
 
@@ -17,8 +19,6 @@ class _Reporting:
 
 def report_crashes() -> None:
     """From now on, report a fatal signal on standard error and in a temporary file."""
-    from pabal import _core  # Not at the top: each run of pytest imports this module.
-
     _Reporting.has_begun = True
     directory = b""
     with suppress(FileNotFoundError):  # A read-only system has none.

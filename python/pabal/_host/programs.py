@@ -9,6 +9,9 @@ import os
 import sys
 from pathlib import Path
 from typing import NoReturn
+lazy import subprocess
+
+lazy from pabal.errors import PabalError
 
 __all__ = ["FORMAT_AT_START", "native_program", "run_server", "run_simulator"]
 
@@ -36,17 +39,11 @@ def native_program(name: str) -> Path:
             if sys.platform == "linux" and not os.path.exists("/proc/self"):
                 _check_loading(program)
             return program
-    from pabal.errors import PabalError
-
     raise PabalError(f"{programs[0]} is missing: run make build, or install pabal again")
 
 
 def _check_loading(program: Path) -> None:
     """The system's loader finds a program's libraries by its path, which it reads from /proc."""
-    import subprocess
-
-    from pabal.errors import PabalError
-
     if subprocess.run([program, "--version"], capture_output=True, check=False).returncode != 0:
         raise PabalError(
             f"{program.name} cannot find its libraries, because /proc is not mounted: run "

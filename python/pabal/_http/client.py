@@ -7,14 +7,15 @@ import math
 import re
 import ssl
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import SplitResult, unquote, urlsplit
+lazy from urllib.request import getproxies_environment, proxy_bypass
+
+lazy import urllib3
+lazy from urllib3 import PoolManager
 
 from pabal._http.logins import Logins, basic_header
 from pabal._http.tls import TLS_SETTINGS, Tls
-
-if TYPE_CHECKING:
-    from urllib3 import PoolManager
 
 __all__ = ["AccessError", "HttpClient", "LoginError"]
 
@@ -93,8 +94,6 @@ class HttpClient:
         ConnectionError
             If there is no response with JSON of at most ``max_bytes``.
         """
-        import urllib3  # Slow to import, and most programs that read topics ask no registry.
-
         address = urlsplit(url)
         target = (address.path or "/") + (f"?{address.query}" if address.query else "")
         headers = {"Content-Type": content_type, **self._login(address)}
@@ -132,8 +131,6 @@ class HttpClient:
         return {} if login is None else {"Authorization": login}
 
     def _pools(self, address: SplitResult) -> PoolManager:
-        import urllib3
-
         if address.scheme != "https":
             if self.needs_tls:
                 raise AccessError("it has no TLS, which the settings of this client demand")
@@ -154,8 +151,6 @@ class HttpClient:
 
 
 def _proxy_for(address: SplitResult) -> SplitResult | None:
-    from urllib.request import getproxies_environment, proxy_bypass
-
     url = getproxies_environment().get("https")
     is_local = re.fullmatch(r"localhost|127(\.\d+){3}|::1", address.hostname or "")
     if not url or is_local or proxy_bypass(address.netloc.rpartition("@")[2]):

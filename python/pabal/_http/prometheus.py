@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from types import SimpleNamespace
 
+lazy from prometheus_client import Metric, generate_latest
+
 __all__ = ["CONTENT_TYPE", "Sample", "text_of"]
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
@@ -22,8 +24,6 @@ def text_of(samples: Iterable[Sample]) -> str:
     # TYPE cups_total counter
     cups_total{drink="tea"} 3.0
     """
-    from prometheus_client import Metric, generate_latest
-
     metrics: dict[str, Metric] = {}
     for name, value, labels in samples:
         if name not in metrics:

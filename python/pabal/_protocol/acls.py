@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
+lazy from ipaddress import ip_address, ip_network
 
 from pabal._base.arguments import GroupName, TopicName, flag, items, text
 
@@ -216,8 +217,6 @@ def principal_of(name: object) -> str:
 
 def host_of(host: object) -> str:
     """An IP address or subnet as brokers compare it: an IPv6 address has all eight groups."""
-    from ipaddress import ip_address, ip_network
-
     if (given := text(host, "host")) == "*":
         return given
     try:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+lazy from pabal.config import BROKER
+
 __all__ = ["RELEASE_SETTING", "checked_like_kafka", "is_release_word", "like_kafka_of", "within"]
 
 
@@ -46,8 +48,6 @@ def checked_like_kafka(value: object) -> bool | str:
             f"like_kafka must be True or False, got {value!r}; to imitate a release of Kafka, "
             'give its number, such as "3.7"'
         )
-    from pabal.config import BROKER
-
     releases = BROKER[RELEASE_SETTING].allowed
     if value in releases:
         return value

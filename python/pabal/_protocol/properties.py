@@ -11,6 +11,7 @@ from pabal import _core
 from pabal._base.arguments import flag, mapping_of, text
 from pabal._base.duration import Duration, duration_in, seconds
 from pabal._base.sizes import bytes_in
+from pabal.errors import InvalidConfigError
 
 __all__ = [
     "CONFIG_RESOURCES",
@@ -211,8 +212,6 @@ def broker_properties(config: Mapping[str, object]) -> dict[str, str]:
         ...
     pabal.errors.InvalidConfigError: ... did you mean 'num.partitions'?
     """
-    from pabal.errors import InvalidConfigError
-
     properties = property_texts(config, "config")
     for name in properties:
         if unknown := _core.unknown_setting(name):

@@ -6,6 +6,7 @@ import base64
 import copyreg
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
+lazy from datetime import datetime, timezone
 
 from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._base.display import html_table, readable
@@ -113,8 +114,6 @@ def batch_table(batch: ArrowBatch) -> str:
 
 def time_text(timestamp: int) -> str:
     """Return a record's timestamp for a table, in UTC."""
-    from datetime import datetime, timezone
-
     if timestamp == -1:
         return ""  # Records of magic 0 have no timestamp.
     try:

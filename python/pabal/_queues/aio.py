@@ -6,7 +6,7 @@ import functools
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, Unpack
+from typing import Self, Unpack
 
 from pabal._base.arguments import GroupName, TopicName, either
 from pabal._base.duration import Duration, seconds
@@ -19,9 +19,7 @@ from pabal._queues import client as queue_client
 from pabal._queues import queue as blocking_queue
 from pabal._queues.job import Job
 from pabal._queues.work import Poll, check_awaited, run_in_tasks
-
-if TYPE_CHECKING:
-    from pabal._client.settings import QueueArguments
+lazy from pabal._client.settings import QueueArguments
 
 # How long one poll of an iteration waits. It returns earlier when records arrive.
 _POLL_SECONDS = 1.0

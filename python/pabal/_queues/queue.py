@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, Unpack
+from typing import Self, Unpack
 
 from pabal._base.arguments import Connected, GroupName, TopicName, either
 from pabal._base.duration import Duration
@@ -14,9 +14,7 @@ from pabal._host import ending
 from pabal._queues.client import BRIEF_END, LONGEST_END, QueueClient
 from pabal._queues.job import Job
 from pabal._queues.work import POLL_SECONDS, run_in_threads
-
-if TYPE_CHECKING:
-    from pabal._client.settings import QueueArguments
+lazy from pabal._client.settings import QueueArguments
 
 UNDECIDED = "the loop went on without a decision: use `with job:`, or call job.accept()"
 

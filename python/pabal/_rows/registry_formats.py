@@ -5,16 +5,14 @@ from __future__ import annotations
 import uuid
 from collections.abc import Sequence
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 from pabal._base.libraries import library
 from pabal._rows.json_values import from_json, to_json
 from pabal._rows.protobuf_types import message_fields, message_reader
-
-if TYPE_CHECKING:  # It is slow to import, and `framed` does not need it.
-    from pabal._core import AvroObjects, ProtobufReader
-    from pabal.registry._client import RegistryClient
-    from pabal.registry._schemas.serializers import AvroExtension, ProtobufDeserializer
+lazy from pabal._core import AvroObjects, ProtobufReader
+lazy from pabal.registry._client import RegistryClient, RegistryError, RegistryUnavailableError
+lazy from pabal.registry._schemas.serializers import AvroExtension, ProtobufDeserializer, indexes_of
 
 Part = Literal["key", "value"]
 
@@ -89,8 +87,6 @@ class Decoder:
     """
 
     def __init__(self, registry: str | RegistryClient, topic: str = "") -> None:
-        from pabal.registry._client import RegistryClient
-
         if not isinstance(registry, str | RegistryClient):
             kind = type(registry).__name__
             raise TypeError(f"registry must be a URL or a RegistryClient, not {kind}")
@@ -118,8 +114,6 @@ class Decoder:
             text = to_json(value if kind == "AVRO" else _fields_of(value))
             return Decoded(text.encode(), _FORMATS[kind], schema_id, value)
         except Exception as error:  # The libraries raise all kinds of errors for damaged data.
-            from pabal.registry._client import RegistryError, RegistryUnavailableError
-
             reason = str(error) or type(error).__name__
             if isinstance(error, RegistryUnavailableError):
                 self._outage = reason
@@ -167,21 +161,15 @@ class Decoder:
 
     @cached_property
     def _avro(self) -> AvroExtension:
-        from pabal.registry._schemas.serializers import AvroExtension
-
         return AvroExtension(registry=self.registry, subject=self._subject)
 
     @cached_property
     def _protobuf(self) -> ProtobufDeserializer:
-        from pabal.registry._schemas.serializers import ProtobufDeserializer
-
         return ProtobufDeserializer(registry=self.registry)
 
 
 @lru_cache(maxsize=256)
 def _indexes_and_reader(descriptor: Any) -> tuple[bytes, ProtobufReader]:
-    from pabal.registry._schemas.serializers import indexes_of
-
     return indexes_of(descriptor), message_reader(descriptor)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal import errors
 from pabal._protocol.descriptions import TopicPartition
@@ -20,10 +20,8 @@ from pabal._rows.json_values import from_json
 from pabal._rows.layout import layout_of
 from pabal._rows.translation import Translator
 from pabal.admin._internal_topics.clients import Clients
-
-if TYPE_CHECKING:
-    from pabal._rows.avro_reading import Reading
-    from pabal.registry._client import RegistryClient
+lazy from pabal._rows.avro_reading import Reading
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["TopicTypes", "describe", "outer_records", "records_at_ends"]
 

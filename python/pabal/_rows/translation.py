@@ -6,7 +6,7 @@ from collections.abc import Callable, Container
 from datetime import datetime
 from functools import cached_property
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._rows.changes import COLUMNS, Headers, Message, encode_columns, with_headers
 from pabal._rows.column_types import Schema, Type
@@ -17,9 +17,7 @@ from pabal._rows.layout import layout_of
 from pabal._rows.protobuf_types import message_fields, message_type
 from pabal._rows.registry_formats import SCHEMA_IDS, Decoder, Part, framed, has_schema_id
 from pabal.registry._client import RegistryClient, RegistryError
-
-if TYPE_CHECKING:
-    from pabal._rows.avro_reading import AvroReader
+lazy from pabal._rows.avro_reading import AvroReader
 
 __all__ = ["Translator"]
 
@@ -92,8 +90,6 @@ class Translator:
     @cached_property
     def avro(self) -> AvroReader:
         """The reader of Avro, which needs fastavro."""
-        from pabal._rows.avro_reading import AvroReader
-
         return AvroReader(registry=self.registry)
 
     def has_schema(self, data: bytes, headers: Headers, side: Part) -> bool:

@@ -39,6 +39,7 @@ from pabal._rows.layout import COLUMNS, TYPES, layout_of
 from pabal._rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal._rows.translation import Translator
 from pabal.registry._client import RegistryClient, RegistryError, RegistryUnavailableError
+lazy from pabal._rows.avro_plan import AvroPlan
 
 SCHEMA_START = b'{"schema":{'  # Of the values that the converter json_with_schema writes.
 _HEADERS = [COLUMNS, TYPES, changes.OPERATION, changes.UNCHANGED, SCHEMA_IDS["value"]]
@@ -221,8 +222,6 @@ class _Planner:
             return _Plan(_Action.KEEP)
         if read := translator.unless_avro(value, record.headers, "value"):
             return _Plan(_Action.DECLINE if is_debezium(read[0]) else _Action.KEEP)
-        from pabal._rows.avro_plan import AvroPlan
-
         schema_id, _, id_bytes = frame
         reading = translator.avro.reading_of(schema_id)
         if reading.connect_schema is None:

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
+lazy import uuid
 
 from pabal import _core
 from pabal._rows.column_types import Field, Kind, Type
@@ -144,8 +145,6 @@ def of_column(column: Type) -> ValueType:
 
 
 def _uuid(value: object) -> object:
-    import uuid  # noqa: PLC0415 - slow to import
-
     if isinstance(value, uuid.UUID):
         return value
     if not isinstance(value, str):

@@ -10,6 +10,8 @@ from enum import Flag, auto
 
 import pytest
 
+lazy from pabal.cluster._faults.application import StillRunningError
+
 __all__ = ["Evidence", "evidence_of"]
 
 # Looked up among the loaded modules, because none of these packages has to be installed.
@@ -39,8 +41,6 @@ class Evidence(Flag):
 
 def evidence_of(error: BaseException, may_raise: Sequence[type[BaseException]]) -> Evidence:
     """The kinds of an exception and of its causes."""
-    from pabal.cluster._faults.application import StillRunningError
-
     stops = [getattr(sys.modules.get(module), name, ()) for module, name in _STOPS.items()]
     classes: dict[Evidence, Sequence[type | tuple[()]]] = {
         Evidence.CHECK: [AssertionError, pytest.fail.Exception],

@@ -17,13 +17,20 @@ from pabal._testing import pytest_internals
 from pabal._testing.fault_errors import Evidence, evidence_of
 from pabal._testing.fault_leftovers import Leftovers
 from pabal._testing.interruption import interrupting
+lazy from pabal._client import requests as _requests
+lazy from pabal._client.waits.groups import is_behind
+lazy from pabal.cluster._faults.application import supervisor_of
+lazy from pabal.cluster._faults.fault import Fault
+lazy from pabal.cluster._faults.observation import Observation
+lazy from pabal.cluster._faults.requests import TracedRequest
+lazy from pabal.cluster._faults.steps import Step
+lazy from pabal.cluster._faults.story import event_of, short_names
+lazy from pabal.cluster._faults.target import is_selected
+lazy from pabal.cluster._local_backend import LocalBackend
+lazy from pabal.errors import PabalError
 
 if TYPE_CHECKING:
     from pabal._testing.applications import Applications  # A dataclass would import it.
-    from pabal.cluster._faults.fault import Fault
-    from pabal.cluster._faults.requests import TracedRequest
-    from pabal.cluster._faults.steps import Step
-    from pabal.cluster._local_backend import LocalBackend
 
 __all__ = ["Run", "applications_of", "disturbing", "run_unreported"]
 
@@ -145,10 +152,6 @@ def run_unreported(item: pytest.Item, run: Run, patch: pytest.MonkeyPatch) -> No
 @contextmanager
 def disturbing(item: pytest.Item, run: Run, spared: Container[LocalBackend]) -> Iterator[None]:
     """Set the faults of a run on all other clusters that are open, or start within the block."""
-    from pabal.cluster._faults.observation import Observation
-    from pabal.cluster._faults.story import event_of
-    from pabal.cluster._local_backend import LocalBackend
-
     observations: dict[LocalBackend, Observation] = {}
     earlier: list[Fault] = []
     faults: list[tuple[Step, Fault | None]] = []
@@ -199,9 +202,6 @@ def disturbing(item: pytest.Item, run: Run, spared: Container[LocalBackend]) -> 
 
 
 def _note_children(run: Run, children: Applications) -> None:
-    from pabal.cluster._faults.application import supervisor_of
-    from pabal.cluster._faults.story import short_names
-
     run.applications = children
     run.children_run = {application.is_running for application in children.started} == {True}
     supervisors = [supervisor_of(application) for application in children.started]
@@ -230,11 +230,6 @@ def _note_children(run: Run, children: Applications) -> None:
 
 def _note_progress(run: Run, cluster: LocalBackend) -> None:
     """Find out whether the application has left input for its next start."""
-    from pabal._client import requests as _requests
-    from pabal._client.waits.groups import is_behind
-    from pabal.cluster._faults.target import is_selected
-    from pabal.errors import PabalError
-
     if not run.groups or cluster.is_closed:
         return
     admin = cluster.admin().within(_LOOK_SECONDS)

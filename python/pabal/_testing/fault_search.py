@@ -10,7 +10,6 @@ import sys
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,9 +17,7 @@ from pabal._testing import pytest_internals
 from pabal._testing.fault_runs import Run, disturbing, run_unreported
 from pabal._testing.options import search_options
 from pabal._testing.sharing import SharedClusters, add_fixture, warn_only
-
-if TYPE_CHECKING:
-    from pabal._testing.fault_verdict import Verdict
+lazy from pabal._testing.fault_verdict import Verdict, verdict_of
 
 __all__ = ["FaultSearch"]
 
@@ -51,8 +48,6 @@ class FaultSearch:
         if options is None or options.rounds == 0:
             yield
             return
-        from pabal._testing.fault_verdict import verdict_of
-
         try:
             verdict = verdict_of(item, options, partial(self._round, item))
             has_moved = self._leak is not None and self._move(item, self._leak.limit)

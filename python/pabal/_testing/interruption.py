@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from types import FrameType
 
 from pabal._base.real_time import attempts, is_true_by, monotonic
+lazy from pabal.cluster._faults.background import Background
 
 __all__ = ["interrupting"]
 
@@ -23,8 +24,6 @@ _AGAIN_SECONDS = 10.0
 @contextmanager
 def interrupting(check: Callable[[], None]) -> Iterator[None]:
     """Call ``check`` regularly in another thread, and raise its exception within the block."""
-    from pabal.cluster._faults.background import Background
-
     if threading.current_thread() is not threading.main_thread():
         yield
         return

@@ -13,6 +13,8 @@ import pytest
 from pabal._protocol.like_kafka import checked_like_kafka, like_kafka_of, within
 from pabal._testing import pytest_internals
 from pabal._testing.releases import release_of
+lazy from pabal._base.guesses import hint
+lazy from pabal._protocol.properties import property_texts
 
 __all__ = [
     "MARKERS",
@@ -209,8 +211,6 @@ def options_of(item: pytest.Item, defaults: Options) -> Options:
         given.setdefault("fresh", True)  # Each round begins as the first did.
     if not given:
         return defaults
-    from pabal._protocol.properties import property_texts
-
     try:
         config = {**dict(defaults.config), **property_texts(given.pop("config", None), "config")}
         for name in ("port", "racks"):
@@ -241,8 +241,6 @@ def marked(item: pytest.Item, name: str) -> dict[str, Any]:
     for marker in reversed([*item.iter_markers(name)]):
         unknown = [one for one in marker.kwargs if one not in known]
         if wrong := [*map(repr, marker.args), *unknown]:
-            from pabal._base.guesses import hint
-
             raise pytest.UsageError(
                 f"@pytest.mark.{marker.name} takes {', '.join(f'{one}=' for one in known)}, "
                 f"not {', '.join(wrong)}{hint(name, str([*marker.args, *unknown][0]), known)}"

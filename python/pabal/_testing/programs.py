@@ -8,6 +8,8 @@ from collections.abc import Collection, Hashable, Iterator
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
+lazy import psutil
+
 from pabal._host.forks import fork_server_pid
 from pabal._host.watchdog import start_time
 
@@ -20,8 +22,6 @@ class _Running(NamedTuple):
 
     @classmethod
     def now(cls) -> _Running:
-        import psutil
-
         processes: list[int] = []
         with suppress(OSError, IndexError):  # Brokers in threads also run without /proc.
             processes = psutil.pids()
@@ -80,8 +80,6 @@ class Programs:
 
 def _lineage(process: int) -> Iterator[int]:
     """Yield a process and its ancestors, as far as the system shows them."""
-    import psutil
-
     with suppress(psutil.Error):  # It may have just ended.
         while process:
             yield process

@@ -10,21 +10,19 @@ import socket
 import warnings
 from collections.abc import Generator, Iterable
 from contextlib import nullcontext, suppress
-from typing import TYPE_CHECKING
 
 import pytest
+lazy from pluggy import Result
 
+from pabal._base.real_time import is_true_by, monotonic
 from pabal._testing import pytest_internals
 from pabal._testing.options import Options, check_markers, default_options, options_of
 from pabal._testing.releases import is_one_of_several
-
-if TYPE_CHECKING:
-    from pluggy import Result
-
-    from pabal._testing.applications import Applications
-    from pabal._testing.baseline import Baseline
-    from pabal._testing.early_cluster import EarlyCluster
-    from pabal.cluster import Cluster
+lazy from pabal._testing.applications import Applications
+lazy from pabal._testing.baseline import Baseline
+lazy from pabal._testing.early_cluster import EarlyCluster
+lazy from pabal.cluster import Cluster
+lazy from pabal.errors import PabalError
 
 __all__ = ["SharedClusters", "add_fixture", "warn_only"]
 
@@ -62,9 +60,6 @@ class SharedClusters:
 
     def cluster(self) -> Cluster:
         """The cluster with the options of the current test. It is started if necessary."""
-        from pabal._testing.baseline import Baseline
-        from pabal.cluster import Cluster
-
         if self.early:
             self.early.check(self.options.of_cluster)
         options = self._in_use = self.options.of_cluster
@@ -240,8 +235,6 @@ class SharedClusters:
 
     def _take_port(self, port: int | tuple[int, ...]) -> None:
         """Start the cluster before any fixture, or fail the test: it could reach a stranger."""
-        from pabal.errors import PabalError
-
         ports = port if isinstance(port, tuple) else (port,)
         try:
             self.cluster()
@@ -255,8 +248,6 @@ class SharedClusters:
 
     def _warn_of_clients(self, earlier: Options) -> None:
         """Warn if an application may go on using the cluster of the previous release."""
-        from pabal._base.real_time import is_true_by, monotonic
-
         baseline = self._own_baseline(earlier)
         # A broker needs a moment to notice that a client has closed.
         if baseline and not is_true_by(monotonic() + 1, lambda: not baseline.has_clients()):

@@ -23,6 +23,7 @@ from pabal._base.real_time import is_readable_by, monotonic
 from pabal._host import watchdog
 from pabal._host.programs import native_program
 from pabal.errors import PabalError
+lazy from pabal.errors import InvalidConfigError
 
 __all__ = [
     "HistoryEvent",
@@ -460,8 +461,6 @@ class Simulation:
         elapsed = monotonic() - begin
         if end is None:
             if code == _MISUSED:
-                from pabal.errors import InvalidConfigError
-
                 raise InvalidConfigError(complaint.removeprefix("pabal-sim: "))
             return SimulationResult(
                 **self._own(),

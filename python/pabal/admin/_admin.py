@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack
+from typing import Any, Literal, Self, TypeVar, Unpack
 
 from pabal._base.arguments import (
     INT32,
@@ -74,12 +74,10 @@ from pabal._protocol.properties import (
 from pabal.admin._group import Group, group_of
 from pabal.admin._reset import Place
 from pabal.errors import ElectionNotNeededError
-
-if TYPE_CHECKING:
-    from pabal._client.settings import AdminSettings
-    from pabal.admin._links.creation import Patterns
-    from pabal.admin._links.link import Link
-    from pabal.admin._links.session import Site
+lazy from pabal._client.settings import AdminSettings
+lazy from pabal.admin._links.creation import Patterns
+lazy from pabal.admin._links.link import Link, create_link, list_links
+lazy from pabal.admin._links.session import Site
 
 __all__ = ["Admin"]
 
@@ -1394,9 +1392,6 @@ class Admin:
         ...     admin.create_link("seoul", cluster.bootstrap_servers, topics="orders.*")
         <pabal.Link seoul>
         """
-        from pabal.admin._links.link import create_link
-        from pabal.admin._links.session import Site
-
         site, limit = Site.of_source(source, source_config), self._limit(timeout)
         return create_link(
             self._site(), site, name, topics, groups, throttle, limit, exclude=exclude, acls=acls
@@ -1411,8 +1406,6 @@ class Admin:
         ...     admin.links()
         {}
         """
-        from pabal.admin._links.link import list_links
-
         return list_links(self._site(), self._limit(timeout))
 
     def _limit(self, timeout: Duration | None) -> float:
@@ -1422,8 +1415,6 @@ class Admin:
         return self._client.patient(self._limit(timeout))
 
     def _site(self) -> Site:
-        from pabal.admin._links.session import Site
-
         return Site(lambda: self._given, lambda: self._given)
 
     def close(self) -> None:

@@ -5,16 +5,14 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Concatenate, Unpack
+from typing import Any, Concatenate, Unpack
 
 from pabal._base.display import without_examples
 from pabal._base.local_clusters import Address
 from pabal._client.async_client import AsyncClient
 from pabal._client.running.loop_calls import LoopCalls, patience_after
 from pabal.admin import _admin as blocking_admin
-
-if TYPE_CHECKING:
-    from pabal._client.settings import AdminSettings
+lazy from pabal._client.settings import AdminSettings
 
 # How many calls of an `Admin` run at the same time.
 _MOST_ADMIN_CALLS = 8

@@ -37,6 +37,7 @@ from pabal._protocol.descriptions import (
 )
 from pabal.admin._reset import Place, new_offsets
 from pabal.errors import PabalError
+lazy from pabal._client.dead_letters.redriving import redrive
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 
@@ -401,8 +402,6 @@ class Group(GroupHandle):
         >>> cluster.group("counters").redrive(), cluster.group("counters").redrive()
         (1, 0)
         """
-        from pabal._client.dead_letters.redriving import redrive  # Slow to import.
-
         topic = None if dead_letters is None else topic_name(dead_letters)
         return redrive(
             self._admin(),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypedDict
+from typing import TypedDict
 
 from pabal._base.arguments import GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
@@ -16,12 +16,10 @@ from pabal._base.real_time import since_1970
 from pabal.cluster._certificates import NEVER
 from pabal.cluster._security import OWN_USER
 from pabal.cluster._waiting import wait_for_brokers
-
-if TYPE_CHECKING:
-    from pabal._protocol.acls import Acl
-    from pabal.admin._admin import Admin
-    from pabal.cluster._backend import Backend
-    from pabal.cluster._local_backend import LocalBackend
+lazy from pabal._protocol.acls import Acl, rules
+lazy from pabal.admin._admin import Admin
+lazy from pabal.cluster._backend import Backend
+lazy from pabal.cluster._local_backend import LocalBackend
 
 _ITERATIONS = 4096  # The fewest that SCRAM allows.
 _MOST_ITERATIONS = 16_384
@@ -47,8 +45,6 @@ def add_rules(
     resources: Resources,
     deadline: float,
 ) -> list[Acl]:
-    from pabal._protocol.acls import rules
-
     if unknown := resources.keys() - Resources.__optional_keys__:
         known = ", ".join(Resources.__annotations__)
         raise TypeError(f"{permission}() has no argument {min(unknown)!r}; it takes {known}")
@@ -206,8 +202,6 @@ def _add_acls(backend: Backend, acls: list[Acl], deadline: float) -> list[Acl]:
 
 def _ban(user: str) -> list[Acl]:
     """The ACLs that deny a user everything."""
-    from pabal._protocol.acls import rules
-
     return rules(
         "deny",
         f"User:{user}",

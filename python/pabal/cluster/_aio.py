@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 from pabal._base.arguments import GroupName, TopicName
 from pabal._base.guesses import guiding
@@ -11,14 +11,12 @@ from pabal._client.producing.aio import Producer
 from pabal._queues.aio import Queue
 from pabal.admin._aio import Admin
 from pabal.cluster._backend import Backend
-
-if TYPE_CHECKING:
-    from pabal._client.settings import (
-        AdminSettings,
-        ConsumerArguments,
-        ProducerArguments,
-        QueueArguments,
-    )
+lazy from pabal._client.settings import (
+    AdminSettings,
+    ConsumerArguments,
+    ProducerArguments,
+    QueueArguments,
+)
 
 __all__ = ["AsyncioClients"]
 

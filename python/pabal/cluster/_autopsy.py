@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from pabal._base.display import readable
 from pabal._base.plurals import counted
@@ -15,12 +15,10 @@ from pabal.cluster._cluster import Cluster, parts_of
 from pabal.cluster._faults.requests import Request, Requests, read_requests
 from pabal.cluster._faults.target import OWN_CLIENT_ID
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._protocol.descriptions import GroupListing
-    from pabal._protocol.records import Record
-    from pabal.cluster._broker import Broker
-    from pabal.cluster.timeline import Timeline
+lazy from pabal._protocol.descriptions import GroupListing
+lazy from pabal._protocol.records import Record
+lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster.timeline import Timeline
 
 __all__ = ["Start", "autopsy", "used_topics"]
 

@@ -8,7 +8,8 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
+lazy from pathlib import Path
 
 from pabal._base.real_time import monotonic, since_1970
 from pabal._client import requests
@@ -16,16 +17,12 @@ from pabal._host import watchdog
 from pabal._host.private import write_private
 from pabal.admin._balancing.plan import Plan
 from pabal.cluster._client_settings import Library, java_properties_text
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from pabal._base.arguments import BrokerHandle, BrokerId
-    from pabal.admin._admin import Admin
-    from pabal.admin._balancing.scope import Factors, Topics
-    from pabal.cluster._broker import Broker
-    from pabal.registry import Registry
-    from pabal.registry._client import RegistryClient
+lazy from pabal._base.arguments import BrokerHandle, BrokerId
+lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._balancing.scope import Factors, Topics
+lazy from pabal.cluster._broker import Broker
+lazy from pabal.registry import Registry
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["PLAN_SECONDS", "Backend", "Closable"]
 
@@ -163,8 +160,6 @@ class Backend(ABC):
 
     def start_registry(self, user: str | None, options: Mapping[str, object]) -> Registry:
         """Start a schema registry, by which the cluster's topics then decode their records."""
-        from pabal.registry import Registry  # Slow to import.
-
         self.check_open()
         arguments: dict[str, Any] = {**options}
         if user is not None:

@@ -6,7 +6,8 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, Unpack, get_args
+from typing import Any, Self, Unpack, get_args
+lazy from pathlib import Path
 
 from pabal._base.arguments import (
     Connected,
@@ -32,28 +33,25 @@ from pabal.cluster._backend import Backend
 from pabal.cluster._client_settings import Library
 from pabal.cluster._topic import Topic, topic_of
 from pabal.cluster._waiting import wait_until, wait_until_in_sync
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from pabal._client.consuming.consumer import Consumer
-    from pabal._client.producing.producer import Producer
-    from pabal._client.settings import (
-        AdminSettings,
-        ConsumerArguments,
-        ProducerArguments,
-        QueueArguments,
-    )
-    from pabal._console import Console
-    from pabal._protocol.acls import Acl
-    from pabal._queues import Queue
-    from pabal.admin._admin import Admin
-    from pabal.admin._links.creation import Patterns
-    from pabal.admin._links.link import Link
-    from pabal.cluster._aio import AsyncioClients
-    from pabal.connect._worker import Worker
-    from pabal.registry import Registry
-    from pabal.streams import Streams
+lazy from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.producing.producer import Producer
+lazy from pabal._client.settings import (
+    AdminSettings,
+    ConsumerArguments,
+    ProducerArguments,
+    QueueArguments,
+)
+lazy from pabal._console import Console
+lazy from pabal._protocol.acls import Acl
+lazy from pabal._queues import Queue
+lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._links.creation import Patterns
+lazy from pabal.admin._links.link import Link, create_link, list_links
+lazy from pabal.cluster._aio import AsyncioClients
+lazy from pabal.cluster._linking import site_of, source_site
+lazy from pabal.connect._worker import Worker
+lazy from pabal.registry import Registry
+lazy from pabal.streams import Streams
 
 __all__ = ["BaseCluster", "deadline_of"]
 
@@ -150,8 +148,6 @@ class BaseCluster(Connected):
         ...     producer.send("orders", b"tea").result().partition
         0
         """
-        from pabal._client.producing.producer import Producer
-
         arguments = self._backend.client_arguments(config, user, listener)
         return self._backend.adopt(Producer(**arguments))
 
@@ -171,8 +167,6 @@ class BaseCluster(Connected):
         ...     consumer.poll(timeout=10)[0].value
         b'tea'
         """
-        from pabal._client.consuming.consumer import Consumer
-
         arguments = self._backend.client_arguments(config, user, listener)
         return self._backend.adopt(Consumer(*topics, **arguments))
 
@@ -193,8 +187,6 @@ class BaseCluster(Connected):
         ...     queue.run(lambda job: print(job.value), until_empty=True)
         b'to ann'
         """
-        from pabal._queues import Queue
-
         arguments = self._backend.client_arguments(config, user, listener)
         servers = arguments.pop("bootstrap_servers")
         return self._backend.adopt(Queue(servers, *topics, group=group, **arguments))
@@ -214,8 +206,6 @@ class BaseCluster(Connected):
         ...     admin.list_topics()
         []
         """
-        from pabal.admin._admin import Admin
-
         arguments = self._backend.client_arguments(config, user, listener)
         return self._backend.adopt(Admin(**arguments))
 
@@ -232,8 +222,6 @@ class BaseCluster(Connected):
         >>> asyncio.run(main())
         0
         """
-        from pabal.cluster._aio import AsyncioClients
-
         return AsyncioClients(self._backend)
 
     def streams(self, id: str, *, user: str | None = None, **options: Any) -> Streams:
@@ -247,8 +235,6 @@ class BaseCluster(Connected):
         >>> shop.run(until="end")
         30
         """
-        from pabal.streams import Streams
-
         if user is None:
             return Streams(id, bootstrap_servers=self, **options)
         arguments = self._backend.client_arguments({"bootstrap_servers": self, **options}, user)
@@ -263,8 +249,6 @@ class BaseCluster(Connected):
         ...     worker.statuses()
         {}
         """
-        from pabal.connect._worker import Worker
-
         return self._backend.start_service(Worker, user, options)
 
     def registry(self, *, user: str | None = None, **options: Any) -> Registry:
@@ -286,8 +270,6 @@ class BaseCluster(Connected):
         >>> cluster.console()
         <pabal.Console at http://127.0.0.1:...>
         """
-        from pabal._console import Console
-
         # Under this id, its requests neither use up faults nor appear among `requests`.
         defaults = {"client_id": OWN_CLIENT_ID, "registry": self._backend.registry}
         return self._backend.start_service(Console, user, defaults | options)
@@ -450,9 +432,6 @@ class BaseCluster(Connected):
         ...     tokyo.topic("orders").offsets()
         ((0, 1),)
         """
-        from pabal.admin._links.link import create_link
-        from pabal.cluster._linking import site_of, source_site
-
         origin = source._backend if isinstance(source, BaseCluster) else source
         site = source_site(origin, source_config)
         limit = seconds(timeout, "timeout")
@@ -469,9 +448,6 @@ class BaseCluster(Connected):
         >>> cluster.links()
         {}
         """
-        from pabal.admin._links.link import list_links
-        from pabal.cluster._linking import site_of
-
         return list_links(site_of(self._backend), seconds(timeout, "timeout"))
 
     def balance(

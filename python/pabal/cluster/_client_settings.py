@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
+lazy import ssl
 
 __all__ = ["Login", "Settings", "java_properties_text", "login_of", "settings_for"]
 
@@ -139,8 +140,6 @@ def _kafka_python(login: Login) -> dict[str, object]:
 
 
 def _aiokafka(login: Login) -> dict[str, object]:
-    import ssl
-
     settings = {name: one for name, one in _kafka_python(login).items() if "ssl_" not in name}
     if login.authority is not None:
         settings["ssl_context"] = context = ssl.create_default_context(cafile=login.authority)

@@ -12,6 +12,7 @@ from pabal._base.duration import seconds as seconds_of
 from pabal._base.local_clusters import clock_advances, open_queues
 from pabal._base.real_time import since_1970
 from pabal.cluster._broker import Broker
+lazy from pabal._client.producing.producer import add_watch, remove_watch, visit_producers
 
 __all__ = ["Clock"]
 
@@ -127,8 +128,6 @@ class Clock(Connected):
                 queue.settle(_SETTLING_SECONDS, renews=True)
 
     def _move(self, by: float) -> None:
-        from pabal._client.producing.producer import add_watch
-
         if not self._is_followed:
             self._is_followed = True
             add_watch(self._lead)
@@ -144,8 +143,6 @@ class Clock(Connected):
     def _release_producers(self) -> None:
         """Return the producers to the real time."""
         if self._is_followed:
-            from pabal._client.producing.producer import remove_watch, visit_producers
-
             self._is_followed = False
             remove_watch(self._lead)
             visit_producers(self._lead)

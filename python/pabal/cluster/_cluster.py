@@ -10,7 +10,8 @@ import os
 from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import count
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
+lazy from pathlib import Path
 
 from pabal._base.arguments import BrokerId, GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
@@ -33,16 +34,14 @@ from pabal.cluster._overview import overview_html
 from pabal.cluster._racks import Rack, rack_name
 from pabal.cluster._security import Security
 from pabal.cluster.timeline import Timeline
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from pabal._client.settings import SecuritySettings
-    from pabal._console import Console
-    from pabal.admin._backups import Backups
-    from pabal.cluster._faults import Application
-    from pabal.cluster._faults.launching import Runnable
-    from pabal.registry._client import RegistryClient
+lazy from pabal._client.settings import SecuritySettings
+lazy from pabal._console import Console
+lazy from pabal.admin._backups import Backups
+lazy from pabal.cluster._applications import start_application
+lazy from pabal.cluster._faults import Application
+lazy from pabal.cluster._faults.launching import Runnable
+lazy from pabal.cluster._restored import open_restored
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["Cluster", "parts_of"]
 
@@ -139,8 +138,6 @@ class Cluster(BaseCluster):
             if restore is None:
                 self._backend.open(deadline, _access.add_first_users)
             else:
-                from pabal.cluster._restored import open_restored
-
                 open_restored(self._backend, restore, deadline)
 
     @staticmethod
@@ -476,8 +473,6 @@ class Cluster(BaseCluster):
         >>> copy.output.strip() == cluster.bootstrap_servers
         True
         """
-        from pabal.cluster._applications import start_application
-
         backend = self._open()
         label = f"copy {next(self._copy_numbers)}" if name is None else text(name, "name")
         return start_application(

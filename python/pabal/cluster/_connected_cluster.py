@@ -16,10 +16,10 @@ from pabal.cluster import _access
 from pabal.cluster._base_cluster import BaseCluster, deadline_of
 from pabal.cluster._overview import connected_html
 from pabal.cluster._remote_broker import RemoteBroker, refuse_member_of
-
-if TYPE_CHECKING:
-    from pabal.cluster._remote_backend import RemoteBackend
-    from pabal.registry._client import RegistryClient
+lazy from pabal._client.client_config import SECURITY, resolve
+lazy from pabal._client.client_security import with_defaults
+lazy from pabal.cluster._remote_backend import RemoteBackend
+lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["ConnectedCluster"]
 
@@ -49,11 +49,6 @@ class ConnectedCluster(BaseCluster):
         registry: str | RegistryClient | None,
         timeout: Duration,
     ) -> None:
-        # These are slow to import, and a cluster that starts its brokers needs none of them.
-        from pabal._client.client_config import SECURITY, resolve
-        from pabal._client.client_security import with_defaults
-        from pabal.cluster._remote_backend import RemoteBackend
-
         resolve("Cluster.connect", SECURITY, login)
         settings = {**login} if client_id is None else {**login, "client_id": client_id}
         if isinstance(address, ClusterHandle):  # Its own listener would not let users log in.

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 
 from pabal._base.local_clusters import OWN_CLIENT_ID, OWNER_CLIENT_ID
 from pabal._protocol.like_kafka import RELEASE_SETTING
+lazy from pabal._protocol.properties import property_texts
+lazy from pabal.config import BROKER
 
 __all__ = ["default_properties", "keeping_properties", "operating_client_id"]
 
@@ -74,9 +76,6 @@ def operating_client_id(properties: Mapping[str, str]) -> str:
 
 
 def _kafkas_defaults() -> dict[str, str]:
-    from pabal._protocol.properties import property_texts
-    from pabal.config import BROKER
-
     differing = {
         name: row.kafka_default for name, row in BROKER.items() if row.default != row.kafka_default
     }

@@ -13,6 +13,7 @@ from pabal._host.private import make_private_folder
 from pabal._protocol.ids import id_text
 from pabal._protocol.properties import list_items, read_properties
 from pabal.errors import PabalError
+lazy from pabal._protocol.data_files.batches import CorruptFileError, read_batches
 
 __all__ = ["ClusterDirectory", "check_parent_of_logs", "new_cluster_id"]
 
@@ -122,8 +123,6 @@ def _misplaced_data(path: Path) -> str:
 
 
 def _names_voters(path: Path) -> bool:
-    from pabal._protocol.data_files.batches import CorruptFileError, read_batches
-
     with suppress(CorruptFileError):  # The broker repairs or reports the file when it starts.
         return any(
             batch.control_of(record)[0] == "KRAFT_VOTERS"

@@ -15,6 +15,7 @@ from pabal.cluster._broker import Broker
 from pabal.cluster._quorum import MetadataQuorum
 from pabal.cluster._waiting import wait_until
 from pabal.errors import KafkaError
+lazy from pabal._protocol.data_files.batches import CorruptFileError, read_batches
 
 __all__ = ["DiskFaults"]
 
@@ -105,8 +106,6 @@ def _empty(directory: Path) -> None:
 
 def _last_byte(broker: Broker, partition: TopicPartition, offset: int) -> tuple[Path, int]:
     """Returns the file and the position at which the batch with this offset ends."""
-    from pabal._protocol.data_files.batches import CorruptFileError, read_batches
-
     name = f"{partition.topic}-{partition.partition}"
     segments = [path for root in broker._log_directories() for path in (root / name).glob("*.log")]
     if not segments:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from pabal.admin._group import GroupMember
+lazy from pabal.admin._group import GroupMember
 
 __all__ = [
     "Acknowledgement",

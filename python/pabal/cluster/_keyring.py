@@ -14,6 +14,7 @@ import socket
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
+lazy import ssl
 
 from pabal import _core
 from pabal._base.real_time import time_until
@@ -115,8 +116,6 @@ class Keyring:
         return all(self._presented_at(port.number, deadline) in latest for port in encrypted)
 
     def _presented_at(self, port: int, deadline: float) -> str:
-        import ssl
-
         # The certificate is compared instead of verified, because it may have expired.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

@@ -7,7 +7,7 @@ import threading
 import warnings
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
@@ -46,12 +46,10 @@ from pabal.cluster._racks import rack_names
 from pabal.cluster._security import Security
 from pabal.cluster._waiting import wait_for_brokers, wait_for_topic, wait_until
 from pabal.cluster.timeline import Timeline
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
-    from pabal.admin._balancing.plan import Plan
-    from pabal.admin._balancing.scope import Factors, Topics
-    from pabal.cluster._client_settings import Library
+lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._balancing.plan import Plan
+lazy from pabal.admin._balancing.scope import Factors, Topics
+lazy from pabal.cluster._client_settings import Library
 
 __all__ = ["LocalBackend"]
 
@@ -326,8 +324,6 @@ class LocalBackend(Backend):
 
     def new_admin(self, deadline: float, broker: Broker | None = None) -> Admin:
         """A new admin client. Its first request goes to ``broker``."""
-        from pabal.admin._admin import Admin
-
         self.check_open()
         brokers = [broker] if broker else self.network.best_connected()
         settings = {

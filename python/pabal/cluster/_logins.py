@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import text
 from pabal.cluster._client_settings import Library, Login, settings_for
 from pabal.cluster._layout import protocol_of
 from pabal.cluster._security import OWN_USER
-
-if TYPE_CHECKING:
-    from pabal.cluster._broker import Broker
-    from pabal.cluster._keyring import Keyring
+lazy from pabal._client.client_config import SECURITY
+lazy from pabal._client.client_security import with_defaults
+lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster._keyring import Keyring
 
 __all__ = ["Logins"]
 
@@ -55,8 +55,6 @@ class Logins:
         self, user: str | None, config: Mapping[str, object], listener: str | None = None
     ) -> dict[str, Any]:
         """All arguments of one of pabal's clients."""
-        from pabal._client.client_security import with_defaults
-
         has_own_login = _has_login(config)
         if user is not None or self._keyring is None or (listener and not has_own_login):
             return with_defaults(config, self.client_settings(user, listener=listener))
@@ -88,6 +86,4 @@ class Logins:
 
 
 def _has_login(config: Mapping[str, object]) -> bool:
-    from pabal._client.client_config import SECURITY
-
     return bool(config.keys() & (SECURITY.keys() - {"read_only"}))

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, Protocol, Unpack
 
 from pabal._base.guesses import guiding
 from pabal._protocol.descriptions import PartitionState
+lazy from pabal.tables import FrameOptions, ReadOptions, Row, Rows
+lazy from pabal.tables._options import Filter, HeadOptions
+lazy from pabal.tables._row import has_row
 
 if TYPE_CHECKING:
     import polars
-
-    from pabal.tables import FrameOptions, ReadOptions, Row, Rows
-    from pabal.tables._options import Filter, HeadOptions
 
 __all__ = ["Partition"]
 
@@ -84,8 +84,6 @@ class Partition(PartitionState):
         return self._topic._rows({"partition": self.index})
 
     def __contains__(self, row: object) -> bool:
-        from pabal.tables._row import has_row
-
         return has_row(self, row)
 
     def __len__(self) -> int:

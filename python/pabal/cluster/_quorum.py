@@ -11,6 +11,14 @@ from pabal._base.real_time import attempts, time_until
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal.cluster._broker import Broker
+from pabal.errors import (
+    BrokerNotAvailableError,
+    DuplicateVoterError,
+    InvalidUpdateVersionError,
+    PabalError,
+    RetriableError,
+    VoterNotFoundError,
+)
 
 __all__ = ["MetadataQuorum", "QuorumState"]
 
@@ -79,8 +87,6 @@ class MetadataQuorum:
 
     def leader(self, timeout: float) -> int:
         """Id of the active controller; -1 if there is none, or no broker answers in time."""
-        from pabal.errors import PabalError
-
         try:
             return requests.quorum.describe(self._admin().within(timeout)).leader
         except PabalError:
@@ -135,8 +141,6 @@ class MetadataQuorum:
 
     def add_voter(self, broker: Broker, deadline: float) -> None:
         """Make a running controller a voter, once it has caught up."""
-        from pabal.errors import DuplicateVoterError
-
         port = broker._listeners.controller
         endpoint = (port.name, port.host, port.number)
 
@@ -153,8 +157,6 @@ class MetadataQuorum:
 
     def remove_voter(self, broker: Broker, deadline: float) -> None:
         """Remove a voter, and wait for another active controller if it was that."""
-        from pabal.errors import VoterNotFoundError
-
         def remove(left: float) -> bool:
             leader, voters, _ = self.describe(deadline)
             if broker.id in voters:
@@ -172,8 +174,6 @@ def _retry(step: Callable[[float], bool], deadline: float, failure: str) -> None
 
     Errors that may pass, such as a missing leader, are raised only at the deadline.
     """
-    from pabal.errors import BrokerNotAvailableError, InvalidUpdateVersionError, RetriableError
-
     last: Exception | None = None
     for left in attempts(deadline):
         try:

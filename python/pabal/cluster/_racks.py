@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from pabal._base.arguments import Connected, items, text
 from pabal._base.duration import Duration, seconds
 from pabal.cluster._broker import Broker, start_brokers
-
-if TYPE_CHECKING:
-    from pabal.cluster._faults import Fault
+lazy from pabal.cluster._faults import Fault
 
 __all__ = ["Rack", "rack_name", "rack_names"]
 

@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import INT32, BrokerId, id_of, text, whole
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address, located
@@ -26,9 +26,7 @@ from pabal.cluster._client_settings import Library, Settings, login_of, settings
 from pabal.cluster._remote_broker import RemoteBroker
 from pabal.cluster._waiting import wait_for_brokers
 from pabal.errors import PabalError, TopicAuthorizationFailedError
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
+lazy from pabal.registry._client import RegistryClient, read_only_client
 
 __all__ = ["RemoteBackend"]
 
@@ -46,8 +44,6 @@ class RemoteBackend(Backend):
         servers, given = located(address, settings)
         self.is_read_only = bool(given.get("read_only"))
         if self.is_read_only and registry is not None:
-            from pabal.registry._client import read_only_client  # Slow to import.
-
             registry = read_only_client(registry)
         super().__init__(owner, registry)
         self.passwords: dict[str, str] = {}  # Of the users that were added through it.

@@ -17,6 +17,7 @@ from pabal.cluster._timeline_plot import Run, new_figure, picture_of
 from pabal.cluster._timeline_report import TITLES, Report, label_of, values_of
 from pabal.cluster._traffic.figures import Figures, Sample
 lazy from pabal._partitioning.fonts import make_readable
+lazy from pabal._partitioning.reports import saved_as
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -70,8 +71,6 @@ class Comparison:
 
         ``more`` are further results, charts and paragraphs. Needs matplotlib.
         """
-        from pabal._partitioning.reports import saved_as
-
         runs = [(f"# {name}, run {number}", picture_of(run)) for name, number, run in self._runs()]
         parts = [part for pair in runs for part in pair]
         return saved_as(path, self, self._draw(new_figure()), *more, *parts)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from functools import partial
+from os import PathLike
 from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 
 from pabal._base.arguments import (
@@ -37,31 +38,42 @@ from pabal._protocol.descriptions import PartitionState
 from pabal.admin._group import Group, group_of
 from pabal.cluster._partition import Partition, partition_of
 from pabal.errors import InvalidPartitionsError, PabalError
+lazy from pabal._client.producing.partitioners import partition_for
+lazy from pabal._client.producing.producer import Headers
+lazy from pabal._client.serializing.serializers import Format, Serializer
+lazy from pabal._client.settings import Partitioner, PartitionerName
+lazy from pabal._console.live.bench import OwnCluster, Subject
+lazy from pabal._console.live.live_picture import LivePicture, group_ids
+lazy from pabal._console.live.playlist import playlist_of
+lazy from pabal._console.local_cluster import isolated
+lazy from pabal._partitioning.picture import Picture
+lazy from pabal._partitioning.topic_picture import chosen_partitions, picture_of
+lazy from pabal._protocol.positions import position_in
+lazy from pabal._rows import changes
+lazy from pabal.cluster._backend import Backend
+lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster._playing import Pace, play
+lazy from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
+lazy from pabal.tables._clearing import clear
+lazy from pabal.tables._files.text_lines import check_encoding
+lazy from pabal.tables._options import Filter, HeadOptions, check_options, is_of_polars
+lazy from pabal.tables._playing.player import Player
+lazy from pabal.tables._reading.arrivals import Arrivals
+lazy from pabal.tables._reading.bookmarks import Bookmark
+lazy from pabal.tables._reading.scan import Scan
+lazy from pabal.tables._reading.searching import search_by_function, search_by_polars
+lazy from pabal.tables._row import has_row
+lazy from pabal.tables._search.report import Found
+lazy from pabal.tables._search.topic_search import search
+lazy from pabal.tables._writing.chunks import Key
+lazy from pabal.tables._writing.topic_writer import TopicWriter
+lazy from pabal.tables._writing.writing import chooses_partitioner
 
 if TYPE_CHECKING:
-    from os import PathLike
-
     import polars
 
-    from pabal._client.producing.producer import Headers
-    from pabal._client.serializing.serializers import Format, Serializer
-    from pabal._client.settings import Partitioner, PartitionerName
-    from pabal._console.live.bench import OwnCluster
-    from pabal._console.live.live_picture import LivePicture
-    from pabal._partitioning.picture import Picture
-    from pabal.cluster._backend import Backend
-    from pabal.cluster._broker import Broker
-    from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
-    from pabal.tables._playing.player import Player
-    from pabal.tables._options import Filter, HeadOptions
-    from pabal.tables._reading.arrivals import Arrivals
     from pabal.tables._reading.frame_reading import FrameReader
-    from pabal.tables._reading.scan import Scan
     from pabal.tables._reading.streaming import TopicStreams
-    from pabal._rows import changes
-    from pabal.tables._search.report import Found
-    from pabal.tables._writing.chunks import Key
-    from pabal.tables._writing.topic_writer import TopicWriter
 
 __all__ = ["PartitionState", "Topic"]
 
@@ -248,8 +260,6 @@ class Topic(TopicHandle):
         >>> flights.partition_for("B6"), flights.partition_for("B6", partitioner="librdkafka")
         (0, 5)
         """
-        from pabal._client.producing.partitioners import partition_for
-
         if type(key) is tuple and key_serializer is None:
             raise ValueError(
                 f"the key {key!r} does not name its fields: pass a dict for a key of "
@@ -261,8 +271,6 @@ class Topic(TopicHandle):
         )
 
     def _writer(self) -> TopicWriter:
-        from pabal.tables._writing.topic_writer import TopicWriter
-
         return TopicWriter(self._name, self._admin, self._login, self._site.registry)
 
     def write(
@@ -392,9 +400,6 @@ class Topic(TopicHandle):
         >>> orders.head(3).keys
         ['ann', 'bob', 'ann']
         """
-        from pabal.cluster._playing import Pace, play
-        from pabal.tables._writing.writing import chooses_partitioner
-
         check_may_change(self._login({}), f"writing to {self._name}")
         pace = Pace.checked(rate, time, speed, repeat)
         described = requests.topics.describe(self._admin().within(30.0), self._name)
@@ -433,8 +438,6 @@ class Topic(TopicHandle):
         >>> [(row.offset, row.value) for row in orders.read("cups > 2", since="1h")]
         [(1, {'cups': 3})]
         """
-        from pabal.tables import Rows
-
         self._check_may_commit(options)
         scan = self._scan(where, options)
         rows = Rows(scan.listed_rows())
@@ -468,8 +471,6 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").tail(2).values
         ['coffee', 'mate']
         """
-        from pabal.tables import Rows
-
         scan = self._scan(where, {**options, "limit": whole(limit, "limit")})
         return Rows(scan.listed_rows(backwards=True))[::-1]
 
@@ -541,8 +542,6 @@ class Topic(TopicHandle):
         >>> orders.filter(pl.col("cups") > 2).select("offset", "cups").collect().rows()
         [(1, 3)]
         """
-        from pabal.tables._options import is_of_polars
-
         def new_scan() -> Scan:
             reader, scan = self._frame_reader(where, options)
             if is_of_polars(where):
@@ -631,7 +630,6 @@ class Topic(TopicHandle):
         ...     cluster.topic("orders").to_csv(f"{folder}/orders.csv", metadata=False)
         """
         from pabal.tables._files.exporting import export, write_csv
-        from pabal.tables._files.text_lines import check_encoding
 
         check_encoding(text(encoding, "encoding"))
         with self._frames(where, options, is_export=True) as reader:
@@ -669,8 +667,6 @@ class Topic(TopicHandle):
         return scan.rows()
 
     def __contains__(self, row: object) -> bool:
-        from pabal.tables._row import has_row
-
         return has_row(self, row)
 
     def __len__(self) -> int:
@@ -680,9 +676,6 @@ class Topic(TopicHandle):
         return True  # Also without records.
 
     def _scan(self, where: Filter, options: ReadOptions) -> Scan:
-        from pabal.tables._options import is_of_polars
-        from pabal.tables._reading.scan import Scan
-
         if is_of_polars(where):
             from pabal.tables._reading.frame_reading import FrameReader  # It needs pyarrow.
 
@@ -802,15 +795,11 @@ class Topic(TopicHandle):
         return AsyncTopic(self)
 
     def _arrivals(self, where: Filter, options: WaitOptions) -> Arrivals:
-        from pabal.tables._reading.arrivals import Arrivals
-
         self._complete(options)
         return Arrivals(self._name, self._login({}), where, options)
 
     def _complete(self, options: Any) -> None:
         """Add the registry. Durations count back from the cluster's clock, as timestamps do."""
-        from pabal._protocol.positions import position_in
-
         if isinstance(since := options.get("since"), timedelta) and since < timedelta():
             warn(f"since counts back from now, so a negative duration is {-since} in the future")
         options.setdefault("registry", self._site.registry)
@@ -822,8 +811,6 @@ class Topic(TopicHandle):
                 options[name] = place - ahead
 
     def _check_may_commit(self, options: ReadOptions, *, is_export: bool = False) -> None:
-        from pabal.tables._reading.bookmarks import Bookmark
-
         if (group := options.get("group")) is not None:
             action = f"reading with group={named(group)!r}, which commits its offsets,"
             check_may_change(self._login({}), action)
@@ -840,7 +827,6 @@ class Topic(TopicHandle):
         scan.commit()
 
     def _frame_reader(self, where: Filter, options: FrameOptions) -> tuple[FrameReader, Scan]:
-        from pabal.tables._options import FrameOptions, check_options, is_of_polars
         from pabal.tables._reading.frame_reading import FrameReader
 
         check_options(options, FrameOptions)
@@ -865,10 +851,6 @@ class Topic(TopicHandle):
         >>> [record.value for record in cluster.topic("orders").search("amount > 100")]
         [b'{"amount": 120}']
         """
-        from pabal.tables._options import is_of_polars
-        from pabal.tables._reading.searching import search_by_function, search_by_polars
-        from pabal.tables._search.topic_search import search
-
         self._complete(options)
         arguments: dict[str, Any] = self._login(options) | {"limit": limit}
         if is_of_polars(where):
@@ -911,13 +893,9 @@ class Topic(TopicHandle):
         0       0          leader   log end 1  1               0:ann
         0       1          leader   log end 0  0
         """
-        from pabal._partitioning.topic_picture import picture_of
-
         admin, login, replicas = self._admin(), self._login({}), flag(replicas, "replicas")
         cut_off = []
         if replicas and (cluster := self._own_cluster()):
-            from pabal._console.local_cluster import isolated
-
             cut_off = isolated(cluster)
         return picture_of(
             admin, login, self._name, group, partitions, replicas=replicas, cut_off=cut_off
@@ -967,11 +945,6 @@ class Topic(TopicHandle):
         >>> cluster.create_topic("orders", partitions=3).live(groups=["billing", "audit"])
         <live picture of orders; display it in a notebook>
         """
-        from pabal._console.live.bench import Subject
-        from pabal._console.live.live_picture import LivePicture, group_ids
-        from pabal._console.live.playlist import playlist_of
-        from pabal._partitioning.topic_picture import chosen_partitions
-
         name, site, cluster = self._name, self._site, self._own_cluster()
         shown = chosen_partitions(requests.topics.describe(self._admin(), name), partitions)
         ids = group_ids(self._admin(), name, groups, can_add=cluster is not None)
@@ -993,8 +966,6 @@ class Topic(TopicHandle):
         >>> orders.config["cleanup.policy"]
         'compact'
         """
-        from pabal.tables import TopicConfig
-
         return TopicConfig(self._admin, self._name)
 
     def clear(self, *, force: bool = False, timeout: Duration = 30.0) -> None:
@@ -1011,8 +982,6 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").offsets()
         ((2, 2),)
         """
-        from pabal.tables._clearing import clear
-
         check_may_change(self._login({}), f"clearing {self._name}")
         clear(self._admin(), self._name, seconds(timeout, "timeout"), force=force)
         self._keys = None

@@ -14,6 +14,7 @@ from pabal._client.requests import Client
 from pabal._client.waits.loop import WaitTimeoutError, first_failure
 from pabal.cluster._broker import Broker
 from pabal.cluster._remote_broker import RemoteBroker
+from pabal.errors import PabalError
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 
@@ -33,8 +34,6 @@ def wait_until(
     checks: Sequence[Callable[[], None]] = (),
 ) -> T:
     """Return the result of ``condition`` as soon as it is true. A `PabalError` counts as false."""
-    from pabal.errors import PabalError
-
     failure: Exception | None = None
     last = ""
     for _ in attempts(monotonic() + timeout):
@@ -74,8 +73,6 @@ def wait_until_in_sync(
 def _out_of_sync(
     admin: Callable[[], Client], brokers: Sequence[Broker], timeout: float
 ) -> list[str]:
-    from pabal.errors import PabalError
-
     try:
         topics = requests.topics.describe_all(admin().within(timeout))
     except PabalError as error:
@@ -104,8 +101,6 @@ def wait_for_brokers(
 
     A wait that ``is_brief`` returns after three seconds, since a broker may be cut off.
     """
-    from pabal.errors import PabalError
-
     if is_brief:
         deadline = min(deadline, monotonic() + _LONGEST_PROPAGATION)
     for broker in brokers:

@@ -43,10 +43,13 @@ from pabal.cluster._timeline_report import Report, label_of
 from pabal.cluster._timeline_text import described, lanes
 from pabal.cluster._traffic.figures import Figures, Measurement, Sample
 from pabal.cluster._traffic.recorder import Recorder, Site
+lazy from pabal._client.producing import producer
+lazy from pabal._partitioning.reports import saved_as
+lazy from pabal.cluster._history import group_history, metadata_history
+lazy from pabal.cluster._timeline_plot import picture_of, plot_timeline
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-
 
 __all__ = [
     "Acknowledgement",
@@ -251,8 +254,6 @@ class Timeline(Connected):
 
         Returns the axes of the lanes. With ``ax``, all parts share its place. Needs matplotlib.
         """
-        from pabal.cluster._timeline_plot import plot_timeline
-
         return plot_timeline(ax, self)
 
     def to_pandas(self) -> Any:
@@ -269,14 +270,9 @@ class Timeline(Connected):
 
         ``more`` are further results, charts and paragraphs. Needs matplotlib.
         """
-        from pabal._partitioning.reports import saved_as
-        from pabal.cluster._timeline_plot import picture_of
-
         return saved_as(path, self, picture_of(self), *more)
 
     def __enter__(self) -> Self:
-        from pabal._client.producing import producer
-
         self._recorder = recorder = Recorder(
             self._cluster,
             self._topics,
@@ -303,8 +299,6 @@ class Timeline(Connected):
 
     def _close(self) -> None:
         """Read everything that happened. From now on the timeline stays as it is."""
-        from pabal._client.producing import producer
-
         if self._events is None:
             if self._recorder is not None:
                 self._recorder.stop()
@@ -346,8 +340,6 @@ class Timeline(Connected):
 
     def _logged(self) -> list[Event]:
         """The events in the brokers' logs, with their timestamps."""
-        from pabal.cluster._history import group_history, metadata_history
-
         directories = [path for broker in self._brokers() for path in broker._log_directories()]
         metadata = metadata_history(directories)
         partitions = [

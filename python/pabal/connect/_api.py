@@ -22,7 +22,7 @@ from collections.abc import (
     Set,
 )
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
+from typing import Any, ClassVar, TypeAlias
 
 from pabal._base.libraries import library
 from pabal.connect._config.error import ConfigError as ConfigError
@@ -33,9 +33,7 @@ from pabal.connect._source_items import Offset as Offset
 from pabal.connect._source_items import SourceBatch as SourceBatch
 from pabal.connect._source_items import SourceItem as SourceItem
 from pabal.connect._source_items import SourceRecord as SourceRecord
-
-if TYPE_CHECKING:
-    from pabal._protocol.records import Record, TopicPartition
+lazy from pabal._protocol.records import Record, TopicPartition
 
 # A part of a source, e.g. {"table": "orders"}. Kafka Connect calls it a source partition.
 Part = Mapping[str, Any]

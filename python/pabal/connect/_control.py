@@ -25,6 +25,7 @@ from pabal._base.local_clusters import Address, located
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal._protocol.records import OffsetAndMetadata, TopicPartition
+from pabal._rows.json_values import to_json
 from pabal.admin._internal_topics.clients import Clients
 from pabal.connect._api import ConfigError, Part
 from pabal.connect._claims import Claims
@@ -45,7 +46,7 @@ from pabal.connect._status import (
 )
 from pabal.connect._storage import STANDALONE, Storage
 from pabal.connect._verify.report import Verification
-from pabal._rows.json_values import to_json
+lazy from pabal.connect._verify.verifier import Verifier
 
 _LONGEST_KEYS = 200_000  # Bytes. All requests of a connector share one record.
 _READ_SECONDS = 1.0  # How often a wait asks the brokers, to notice that they are gone.
@@ -406,8 +407,6 @@ class Connectors(Connected):
         progress : callable, optional
             Gets a line of text for every few rows that are read.
         """
-        from pabal.connect._verify.verifier import Verifier
-
         limits = whole(limit, "limit"), seconds(timeout, "timeout")
         entries = self._entries()
         defined = {name: partial(self._define, name, entry) for name, entry in entries.items()}

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 from pabal import errors
 from pabal._base.arguments import TopicName
@@ -39,12 +39,11 @@ from pabal.connect._status import (
 )
 from pabal.connect._tasks.supervisor import Supervisor
 from pabal.connect._tasks.task import Host
-
-if TYPE_CHECKING:
-    from pabal._http.server import HttpServer
-    from pabal._http.settings import HttpSettings
-    from pabal.connect._config.options import ConnectorOptions
-    from pabal.connect._rest import RestInterface
+lazy from pabal._http.monitoring import monitoring_server
+lazy from pabal._http.server import HttpServer
+lazy from pabal._http.settings import HttpSettings, of_server
+lazy from pabal.connect._config.options import ConnectorOptions
+lazy from pabal.connect._rest import Editing, RestInterface
 
 
 @guiding()
@@ -194,9 +193,6 @@ class Worker(Connectors):
         ...     worker.serve()
         'http://127.0.0.1:...'
         """
-        from pabal._http.server import HttpServer
-        from pabal._http.settings import of_server
-
         server = HttpServer(
             self._rest(converters or {}).routes(),
             host=host,
@@ -219,8 +215,6 @@ class Worker(Connectors):
         ...     worker.serve_metrics()
         'http://127.0.0.1:...'
         """
-        from pabal._http.monitoring import monitoring_server
-
         self._servers.append(monitoring_server(self._rest({}).routes(), host, port))
         return self._servers[-1].url
 
@@ -250,8 +244,6 @@ class Worker(Connectors):
             super().close()
 
     def _rest(self, converters: Mapping[str, str]) -> RestInterface:
-        from pabal.connect._rest import Editing, RestInterface
-
         self._check_open()
         permitted = partial(self._permitted, variables_of(converters))
         editing = Editing(permitted, self._store, self._given_config, self._find_class)

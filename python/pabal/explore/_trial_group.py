@@ -18,13 +18,12 @@ from pabal._partitioning.fonts import make_readable
 from pabal._protocol.descriptions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.cluster._cluster import Cluster, parts_of
+lazy from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.settings import ConsumerSettings
+lazy from pabal.admin._group import Group
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-
-    from pabal._client.consuming.consumer import Consumer
-    from pabal._client.settings import ConsumerSettings
-    from pabal.admin._group import Group
 
 __all__ = ["Ownership", "Pause", "TrialGroup"]
 

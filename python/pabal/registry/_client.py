@@ -9,8 +9,9 @@ import uuid
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, Unpack
+from typing import Any, Literal, Unpack
 from urllib.parse import SplitResult, parse_qsl, quote, urlsplit
+lazy from ssl import SSLContext
 
 from pabal._base.arguments import items, text, whole
 from pabal._base.duration import Duration, seconds
@@ -19,9 +20,6 @@ from pabal._client.serializing.serializers import RegistryUnavailableError
 from pabal._http.client import HttpClient
 from pabal._http.settings import HttpSettings, checked
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from ssl import SSLContext
 
 __all__ = ["RegisteredSchema", "RegistryClient", "RegistryError", "RegistryUnavailableError"]
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack
+from types import UnionType
+from typing import Any, Literal, TypeVar, Unpack
 
 from pabal import _core
 from pabal._base.arguments import TopicName, flag, topic_name
@@ -14,6 +15,7 @@ from pabal._base.plurals import counted
 from pabal._client.dead_letters import topics as letter_topics
 from pabal._client.serializing.serializers import Deserializer, Format
 from pabal._host import greenlets
+from pabal._rows.row_types import RowType, row_type
 from pabal.streams import _description, _drawing
 from pabal.streams._building.catalog import Catalog, ClusterCatalog
 from pabal.streams._building.collations import check_comparisons
@@ -47,15 +49,10 @@ from pabal.streams._offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
 from pabal.tables._expressions.expr import Expr, column_or_literal
 from pabal.tables._expressions.windows import optional_microseconds
-from pabal._rows.row_types import RowType, row_type
-
-if TYPE_CHECKING:
-    from types import UnionType
-
-    from pabal.registry._client import RegistryClient
-    from pabal.streams._building.changes import StateChange
-    from pabal.streams._live.clients import Servers
-    from pabal.streams.settings import StreamsSettings
+lazy from pabal.registry._client import RegistryClient
+lazy from pabal.streams._building.changes import StateChange
+lazy from pabal.streams._live.clients import Servers
+lazy from pabal.streams.settings import StreamsSettings
 
 __all__ = ["Streams"]
 

@@ -7,17 +7,16 @@ from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequenc
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeIs
 
 from pabal._base.guesses import hint
+lazy from pabal._base.arguments import GroupName
+lazy from pabal._base.duration import Duration
+lazy from pabal._client.serializing.serializers import Deserializer, Format
+lazy from pabal._protocol.positions import Position
+lazy from pabal.registry._client import RegistryClient
+lazy from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._row import Row
 
 if TYPE_CHECKING:
     import polars
-
-    from pabal._base.arguments import GroupName
-    from pabal._base.duration import Duration
-    from pabal._client.serializing.serializers import Deserializer, Format
-    from pabal._protocol.positions import Position
-    from pabal.registry._client import RegistryClient
-    from pabal.tables._expressions.expr import Expr
-    from pabal.tables._row import Row
 
 __all__ = [
     "ColumnOptions",

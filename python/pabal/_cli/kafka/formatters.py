@@ -6,7 +6,7 @@ import json
 import re
 import struct
 from collections.abc import Callable, Container, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._cli.kafka import java
 from pabal._cli.kafka.tool import class_named, is_true
@@ -15,9 +15,7 @@ from pabal._protocol.data_files.internal_records import plain
 from pabal._protocol.record_codec import Cursor, decode
 from pabal._protocol.record_layouts import OFFSETS, SHARE_STATE, TRANSACTIONS, Layout
 from pabal._protocol.records import Record
-
-if TYPE_CHECKING:
-    from pabal._queues.job import Job
+lazy from pabal._queues.job import Job
 
 __all__ = ["formatter_named"]
 

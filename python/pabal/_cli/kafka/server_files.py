@@ -8,6 +8,7 @@ from pathlib import Path
 from pabal._base.arguments import address_text, host_and_port
 from pabal._protocol.properties import list_items, read_properties
 from pabal.errors import PabalError
+lazy from pabal.config import BROKER
 
 __all__ = ["ServerFile", "identity_of"]
 
@@ -62,8 +63,6 @@ class ServerFile:
         return endpoints
 
     def _log_dirs(self) -> list[str]:
-        from pabal.config import BROKER  # Slow to import.
-
         return self.items("log.dirs") or self.items("log.dir") or list(BROKER["log.dir"].default)
 
 

@@ -10,7 +10,8 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, nullcontext, suppress
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar
+lazy import socket
 
 from pabal._base.arguments import INT32, host_and_port
 from pabal._base.real_time import attempts, monotonic
@@ -26,10 +27,9 @@ from pabal._host.signals import interrupted_by
 from pabal._protocol.descriptions import TopicPartition
 from pabal._protocol.properties import list_items
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._protocol.descriptions import ClusterDescription
-    from pabal.admin._admin import Admin
+lazy from pabal._base.version import version_line
+lazy from pabal._protocol.descriptions import ClusterDescription
+lazy from pabal.admin._admin import Admin
 
 __all__ = [
     "CONSUMER_DEFAULTS",
@@ -136,8 +136,6 @@ def main(tool: str, arguments: Sequence[str]) -> int:
 
 class _PrintVersion(argparse.Action):
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> NoReturn:
-        from pabal._base.version import version_line  # Slow to import.
-
         print(version_line())
         parser.exit()
 
@@ -276,8 +274,6 @@ def servers_of(options: argparse.Namespace, settings: dict[str, Any] | None = No
 
 def _await_listener(servers: str, deadline: float) -> None:
     """Kafka's tools wait for a broker that is starting, and compose files rely on that."""
-    import socket  # Slow to import.
-
     addresses = [host_and_port(server.rpartition("://")[2]) for server in list_items(servers)]
     for left in attempts(deadline, 0.05, 0.5):
         for address in addresses:
@@ -306,8 +302,6 @@ def cluster_of(
 
 def administrator(options: argparse.Namespace) -> Admin:
     """An admin client of the cluster that a tool is for."""
-    from pabal.admin._admin import Admin  # Slow to import.
-
     servers, settings = admin_settings(options)
     return Admin(servers, **settings)
 

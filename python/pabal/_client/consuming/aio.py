@@ -10,7 +10,7 @@ import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable
 from contextvars import ContextVar
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack, overload
+from typing import Any, Concatenate, Self, Unpack, overload
 
 from pabal._base.arguments import TopicName, either, named
 from pabal._base.display import without_examples
@@ -28,10 +28,8 @@ from pabal._client.steps import LONGEST_WAIT, Steps
 from pabal._core import ArrowBatch, Record
 from pabal._host import ending
 from pabal._host.blocking import WouldBlock, without_blocking
-
-if TYPE_CHECKING:
-    from pabal._client.running.plan import RunOptions
-    from pabal._client.settings import ConsumerArguments
+lazy from pabal._client.running.plan import RunOptions
+lazy from pabal._client.settings import ConsumerArguments
 
 
 def _stepped[**P, T](

@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import Any, Self, TypeVar, Unpack, overload
 
 from pabal import _core
 from pabal._base.arguments import Connected, TopicName, either, is_address, named, topic_partition
@@ -43,10 +43,8 @@ from pabal._core import ArrowBatch, Record
 from pabal._host import ending
 from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
 from pabal._protocol.positions import Bound, Position, bound, position_in
-
-if TYPE_CHECKING:
-    from pabal._client.running.plan import RunOptions
-    from pabal._client.settings import ConsumerSettings
+lazy from pabal._client.running.plan import RunOptions
+lazy from pabal._client.settings import ConsumerSettings
 
 __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartition"]
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+lazy import asyncio
 
 from pabal import _core, errors
 from pabal._base.arguments import LOG_END
@@ -18,9 +19,7 @@ from pabal._client.consuming.read_positions import finished, handed_out, states
 from pabal._client.steps import Steps, call_plain, run_steps
 from pabal._core import Record
 from pabal._host import ending, greenlets
-
-if TYPE_CHECKING:
-    import asyncio
+lazy from pabal._client.loop_driver import call_listener
 
 __all__ = ["Chunk", "Feed", "Taker"]
 
@@ -242,8 +241,4 @@ def _wait_as_greenlet(core: _core.Consumer, seen: int, seconds: float, /) -> Non
 
 
 def _listen_in(loop: asyncio.AbstractEventLoop, listener: Callable[[], object]) -> None:
-    import asyncio
-
-    from pabal._client.loop_driver import call_listener
-
     asyncio.run_coroutine_threadsafe(call_listener(listener), loop).result()

@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack
+from typing import Any, Concatenate, Self, Unpack
 
 from pabal._base.arguments import Connected, TopicName, named, text
 from pabal._base.display import without_examples
@@ -26,9 +26,7 @@ from pabal._client.running.loop_calls import patience_after
 from pabal._core import RecordMetadata
 from pabal._host import ending
 from pabal._protocol.partitions import OffsetAndMetadata
-
-if TYPE_CHECKING:
-    from pabal._client.settings import ProducerArguments
+lazy from pabal._client.settings import ProducerArguments
 
 
 def _in_bulk[**P, T](

@@ -14,9 +14,9 @@ from contextvars import Context
 from datetime import datetime
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar, Unpack
+from typing import Protocol, Self, TypeVar, Unpack
 
-from pabal import _core
+from pabal import _core, errors
 from pabal._base.arguments import Connected, TopicName, items, named, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
@@ -40,11 +40,10 @@ from pabal._client.topic_changes import followers
 from pabal._client.tracing import Spans, spans_of
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal._host import ending
-
-if TYPE_CHECKING:
-    from pabal._client.consuming.consumer import Consumer
-    from pabal._client.settings import ProducerSettings
-    from pabal._protocol.partitions import OffsetAndMetadata
+lazy from pabal._client.consuming.consumer import Consumer, poller_of
+lazy from pabal._client.consuming.consumer_calls import of_transaction, sending_offsets
+lazy from pabal._client.settings import ProducerSettings
+lazy from pabal._protocol.partitions import OffsetAndMetadata
 
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]
 
@@ -468,10 +467,6 @@ class Producer(Connected):
         self._transactions.turns.check_caller()
         if (transaction := self._transactions.current).phase != "open":
             raise RuntimeError("send_offsets() needs an open transaction")
-        from pabal import errors
-        from pabal._client.consuming.consumer import poller_of
-        from pabal._client.consuming.consumer_calls import of_transaction, sending_offsets
-
         limit, poller = seconds(timeout, "timeout"), poller_of(consumer)
         try:
             group, member, generation, positions = of_transaction(poller, offsets)
@@ -653,8 +648,6 @@ class Producer(Connected):
         try:
             self._settle(timeout)
         except BaseException as error:
-            from pabal import errors
-
             if isinstance(error, TimeoutError) and self._is_overdue:
                 self._core.stop()  # The dropped records fail now.
                 self._core.excuse_failures()
@@ -675,8 +668,6 @@ class Producer(Connected):
         self.flush(limit)
 
     def _abort_at_end(self, limit: float) -> None:
-        from pabal import errors
-
         transaction = self._transactions.current
         # If the abort fails, the coordinator aborts when the transaction times out.
         with suppress(errors.KafkaError, RuntimeError):
@@ -890,8 +881,6 @@ def raise_failures(failures: Sequence[tuple[str, int, int, str, int]]) -> None:
     """Raise one error for all records that were not delivered, if there are any."""
     if not failures:
         return
-    from pabal import errors
-
     total = sum(count for *_, count in failures)
     reasons = "; ".join(
         (f"{count} for " if len(failures) > 1 else "")

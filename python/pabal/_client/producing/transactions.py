@@ -9,15 +9,13 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, MutableMapping
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
-from pabal import _core
+from pabal import _core, errors
 from pabal._base.real_time import monotonic, time_until
+from pabal._client.renewals import Renewals
 from pabal._client.turns import TransactionBusyError, Turns
 from pabal._host import ending
-
-if TYPE_CHECKING:
-    from pabal._client.renewals import Renewals
 
 __all__ = ["TransactionState", "Transactions"]
 
@@ -133,8 +131,6 @@ class Transactions:
         self, transaction: TransactionState, flush: Callable[[], object], deadline: float
     ) -> None:
         """Commit, or repeat a commit. The caller sets `is_commit_reported` as its last step."""
-        from pabal import errors
-
         if transaction.is_committed_unnoticed:
             return
         self.turns.check_commit()
@@ -180,8 +176,6 @@ class Transactions:
             self._core.end_transaction(False, time_until(deadline))
             self._end(transaction, "aborted")
         if transaction.phase == "committed":
-            from pabal import errors
-
             transaction.is_commit_reported = True
             raise errors.InvalidTxnStateError(
                 "the transaction cannot be aborted, because its commit has succeeded after "
@@ -216,8 +210,6 @@ class Transactions:
         try:
             commit(limit)
         except BaseException as failure:
-            from pabal import errors
-
             is_unanswered = transaction.phase == "unknown"
             self._abort_after(transaction, failure, limit, abort)
             if not (is_unanswered and isinstance(failure, errors.KafkaError)):
@@ -241,8 +233,6 @@ class Transactions:
 
     def _resolve(self, transaction: TransactionState, deadline: float) -> None:
         """Abort a transaction whose outcome is unknown, unless its commit has succeeded."""
-        from pabal import errors
-
         try:
             self._core.end_transaction(False, time_until(deadline), is_repeated=True)
         except errors.InvalidTxnStateError, errors.ProducerFencedError:

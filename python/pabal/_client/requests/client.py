@@ -6,16 +6,15 @@ import time
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import count
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from pabal import _core
+from pabal import _core, errors
 from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
 from pabal._client.requests.patience import Attempt
-
-if TYPE_CHECKING:
-    from pabal._client.client_security import ClientSecurity
-    from pabal.errors import KafkaError
+from pabal.errors import KafkaError
+lazy from pabal._client.client_config import ADMIN, bootstrap_text, resolve
+lazy from pabal._client.client_security import ClientSecurity
 
 __all__ = ["Client", "Refusals"]
 
@@ -86,9 +85,6 @@ class Client:
     @classmethod
     def configured(cls, servers: Address, settings: Mapping[str, Any]) -> Client:
         """Return a client with the settings of `pabal.Admin`, and the environment's login."""
-        from pabal._client.client_config import ADMIN, bootstrap_text, resolve  # Slow to import.
-        from pabal._client.client_security import ClientSecurity
-
         servers, settings = located(servers, settings)
         options = resolve("Admin", ADMIN, settings)
         addresses = bootstrap_text(servers)
@@ -187,8 +183,6 @@ class Client:
 
     def repeats_after(self, error: KafkaError) -> bool:
         """Return whether this view sends a request again that has got no response."""
-        from pabal import errors
-
         if isinstance(error, errors.BrokerNotAvailableError | errors.RequestTimedOutError):
             return self.is_unattended
         return self.is_patient and isinstance(error, errors.NetworkError)
@@ -204,8 +198,6 @@ class Client:
 
         A patient view asks again while brokers close their connections, as in a restart.
         """
-        from pabal import errors
-
         view = self.within()
         if overrun := view.overrun:
             raise overrun

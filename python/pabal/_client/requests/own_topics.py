@@ -16,6 +16,7 @@ from pabal._client.requests import configs, offsets, topics
 from pabal._client.requests.client import Client
 from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError, PolicyViolationError
+lazy from pabal._client.requests.batches import fetch
 
 __all__ = ["guard", "keeper_of"]
 
@@ -82,8 +83,6 @@ def _writer_of(client: Client, name: str) -> str | None:
 
 def _first_keys(client: Client, name: str) -> Iterator[bytes]:
     """Yield the first keys of each partition of a compacted topic."""
-    from pabal._client.requests.batches import fetch
-
     if configs.values(client, "topic", [name]).one().get("cleanup.policy") != "compact":
         return
     count = len(topics.describe(client, name).partitions)

@@ -8,6 +8,7 @@ broker up again.
 from collections.abc import Callable
 from typing import Any
 
+from pabal import errors
 from pabal._base.real_time import monotonic
 
 __all__ = ["BRIEF_SECONDS", "Attempt", "with_frozen_last"]
@@ -31,8 +32,6 @@ class Attempt:
 
     def was_cut_short(self, error: Exception) -> bool:
         """Return whether an attempt that has just failed might have succeeded with more time."""
-        from pabal import errors
-
         is_silence = isinstance(error, errors.RequestTimedOutError | errors.BrokerNotAvailableError)
         # Among several addresses, a silent one gets only half of the time.
         return self._is_brief and is_silence and monotonic() - self._began > self.seconds / 3

@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+lazy from hashlib import pbkdf2_hmac
 
 from pabal._base.arguments import INT64, flag, items, mapping_of, secret, text, whole
 from pabal._base.duration import Duration, seconds
@@ -91,8 +92,6 @@ def set_user(
     client: Client, name: str, password: str, mechanisms: Iterable[str] | None, iterations: int
 ) -> None:
     """Create a SCRAM user, or change the user's password (KIP-554)."""
-    from hashlib import pbkdf2_hmac
-
     user = _user_name(name)
     encoded = secret(password, "the password").encode()  # As in Kafka, without SASLprep.
     if not encoded:

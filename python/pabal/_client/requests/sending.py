@@ -17,6 +17,7 @@ from pabal._client.requests.results import REFUSALS, Message, Results, error_in,
 from pabal._protocol.record_codec import Cursor, Malformed, decode, encode_pieces
 from pabal._protocol.record_layouts import APIS
 from pabal.errors import KafkaError
+lazy from pabal._base.version import __version__
 
 __all__ = [
     "ANY_BROKER",
@@ -194,8 +195,6 @@ def require(client: Client, api: Api) -> None:
 
 def client_software() -> Message:
     """Return the fields of an ApiVersions request that name this client."""
-    from pabal._base.version import __version__  # Slow to import.
-
     return {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
 
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 import signal
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import asyncio
 
 from pabal._base.arguments import INT32, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
@@ -21,11 +22,10 @@ from pabal._client.running.progress import Progress
 from pabal._client.running.runs import NewWork, Runs
 from pabal._client.running.work import Function, check_run, time_limit
 from pabal._client.steps import Steps
-
-if TYPE_CHECKING:
-    import asyncio
-
-    from pabal._client.running.plan import Plan, Spans
+lazy from pabal._client.dead_letters import topics
+lazy from pabal._client.dead_letters.writer import LetterWriter
+lazy from pabal._client.running.plan import Plan, Spans
+lazy from pabal._client.running.records import RecordWork
 
 
 class ConsumerRuns:
@@ -61,9 +61,6 @@ class ConsumerRuns:
         until_empty: bool,
     ) -> Plan:
         """Check the arguments of `pabal.Consumer.run`."""
-        from pabal._client.dead_letters.writer import LetterWriter
-        from pabal._client.running.plan import Plan
-
         check_run(function, concurrency, until_empty)
         if order not in ("key", "partition", None):
             raise ValueError(f'order must be "key", "partition" or None, not {order!r}')
@@ -111,8 +108,6 @@ class ConsumerRuns:
             yield from self._runs.ending(limit)
 
     def _letter_topic(self, dead_letters: bool | str) -> str:
-        from pabal._client.dead_letters import topics
-
         if dead_letters is not True:
             return topic_name(text(dead_letters, "dead_letters"))
         if not self._options["group_id"]:
@@ -120,7 +115,5 @@ class ConsumerRuns:
         return topics.of_group(self._options["group_id"])
 
     def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None, caller: Worker) -> NewWork:
-        from pabal._client.running.records import RecordWork
-
         feed = partial(Feed, self._poller, loop=loop, caller=caller, until_empty=plan.until_empty)
         return partial(RecordWork, feed, plan, self.progress)

@@ -10,6 +10,7 @@ from typing import Any
 
 from pabal._client.running.work import NotRunError
 from pabal._core import DeliveryFuture
+lazy from pabal._client.loop_driver import in_thread
 
 _LAZY = (Generator, AsyncGenerator, map, filter)
 
@@ -25,8 +26,6 @@ def wait_for_result(result: object) -> None:
 async def await_result(result: object) -> None:
     """Do the same for a coroutine function."""
     for future in _futures(result):
-        from pabal._client.loop_driver import in_thread  # Importing asyncio is slow.
-
         await (future if hasattr(future, "get_loop") else in_thread(future.result))
 
 

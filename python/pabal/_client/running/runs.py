@@ -9,16 +9,15 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import asyncio
 
 from pabal._client.running.dispatcher import Dispatcher, Workers
 from pabal._client.running.threads import Threads
 from pabal._client.running.work import SLICE_SECONDS, Control, Work, is_async
 from pabal._host import ending, greenlets
 from pabal._host.signals import handled_by
-
-if TYPE_CHECKING:
-    import asyncio
+lazy from pabal._client.running.tasks import Tasks
 
 NewWork = Callable[[Control], Work[Any]]
 
@@ -77,10 +76,6 @@ class Runs:
         *signals: signal.Signals,
     ) -> None:
         """Like `run`. A cancellation cancels the functions, and still settles what is finished."""
-        import asyncio
-
-        from pabal._client.running.tasks import Tasks
-
         loop = asyncio.get_running_loop()
         ended: asyncio.Future[None] = loop.create_future()
         pending = {ended}
@@ -137,8 +132,6 @@ def _workers(
 ) -> Workers:
     if not is_async(function):
         return Threads(function, concurrency, run)
-    from pabal._client.running.tasks import Tasks  # Importing asyncio is slow.
-
     return Tasks(function, loop, run)
 
 

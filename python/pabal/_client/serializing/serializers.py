@@ -6,15 +6,14 @@ import json
 import struct
 from collections.abc import Callable
 from types import MethodType
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
+lazy import uuid
+lazy from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import InvalidTextError
 from pabal._client.serializing.frame_values import python_value
 from pabal._client.serializing.json_writing import STRICT
-
-if TYPE_CHECKING:
-    import uuid
 
 __all__ = [
     "RegistryUnavailableError",
@@ -225,9 +224,6 @@ double_deserializer = _unpacking(">d", "a 64-bit float")
 
 def uuid_serializer(data: object) -> bytes | None:
     """Encode a `uuid.UUID` as text, as the Java client does."""
-    # Imported here, because uuid takes longer to import than the rest of a client.
-    from uuid import UUID
-
     if data is None:
         return None
     return str(_checked(data, UUID)).encode()
@@ -235,8 +231,6 @@ def uuid_serializer(data: object) -> bytes | None:
 
 def uuid_deserializer(data: bytes) -> uuid.UUID:
     """Decode the text of a `uuid.UUID`."""
-    from uuid import UUID
-
     return UUID(data.decode())
 
 

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import inspect
+import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from functools import partial, wraps
 from types import CoroutineType
 from typing import Any
+lazy import asyncio
+
+lazy from pabal._client.waits.loop import cancellation
+lazy from pabal._host.daemon_threads import in_daemon_thread
 
 __all__ = ["awaited", "recorded_coroutines"]
 
@@ -41,12 +46,6 @@ def recorded_coroutines() -> Iterator[list[CoroutineType[Any, Any, object]]]:
 
 
 async def _in_thread[T](wait: Callable[[], T]) -> T:
-    import asyncio
-    import threading
-
-    from pabal._client.waits.loop import cancellation
-    from pabal._host.daemon_threads import in_daemon_thread
-
     __tracebackhide__ = True
     cancelled = threading.Event()
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from pabal._base import real_time
 from pabal._console.actions.action import Outcome, action
 from pabal._console.readings.rights import Right
@@ -11,9 +9,7 @@ from pabal._console.readings.worker_groups import connectors_of
 from pabal._console.source import TIMEOUT, Source
 from pabal._health.connectors import STANDALONE, has_worker
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.connect import ConnectorStatus
+lazy from pabal.connect import ConnectorStatus
 
 __all__ = [
     "pause_connector",

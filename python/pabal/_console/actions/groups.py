@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from pabal._base.arguments import offset, topic_partition
 from pabal._base.plurals import counted
@@ -15,9 +14,8 @@ from pabal._console.readings.worker_groups import connectors_of, sink_reading_as
 from pabal._console.source import TIMEOUT, Source
 from pabal._protocol.descriptions import TopicPartition
 from pabal.admin._admin import Admin, client_of
-
-if TYPE_CHECKING:
-    from pabal.connect import ConnectorStatus
+lazy from pabal.connect import ConnectorStatus
+lazy from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET
 
 __all__ = ["delete_group", "group_address", "plan_text", "reset_group"]
 
@@ -93,8 +91,6 @@ def _refuse_sinks(source: Source, admin: Admin, group: str, done: str) -> None:
 
 def _refuse_offsets_of_sinks(admin: Admin, group: str) -> None:
     """The commits tell of a sink that was deleted, or whose workers this user may not see."""
-    from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET  # Slow to import.
-
     commits = requests.group_offsets.committed(client_of(admin).within(TIMEOUT), group).values()
     if any(one.metadata.startswith((OFFSET_OF_GROUP, OFFSET_OF_TARGET)) for one in commits):
         raise ValueError(

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from pabal._client.producing.producer import Producer
 from pabal._console.live.news import THREAD_NAME, News, as_own_thread, spoken
@@ -17,9 +17,7 @@ from pabal.errors import PabalError
 from pabal.tables._playing.outlets import Outlet
 from pabal.tables._playing.player import Player
 from pabal.tables._playing.records import Outgoing
-
-if TYPE_CHECKING:
-    from pabal._core import DeliveryFuture
+lazy from pabal._core import DeliveryFuture
 
 __all__ = ["ACKS", "KEYS", "VALUE", "Sender", "Sent"]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from functools import partial
-from typing import TYPE_CHECKING
 
 from pabal._console.actions import connectors as actions
 from pabal._console.markup.elements import Child, tag
@@ -17,9 +16,7 @@ from pabal._console.pages.topic_parts import footnote
 from pabal._console.readings import subjects
 from pabal._console.readings.worker_groups import WorkerGroup, worker_group
 from pabal._health.connectors import STANDALONE, find_groups, has_worker
-
-if TYPE_CHECKING:
-    from pabal.connect import ConnectorStatus, TaskStatus
+lazy from pabal.connect import ConnectorStatus, TaskStatus
 
 __all__ = ["ROUTES"]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
-from typing import TYPE_CHECKING
 
 from pabal._base import real_time
 from pabal._console.actions.groups import group_address
@@ -21,9 +20,7 @@ from pabal._health.finding import Finding
 from pabal._health.history import LagPoint
 from pabal._health.lag import Groups, GroupState, Lag
 from pabal._health.reader_findings import of_group
-
-if TYPE_CHECKING:
-    from pabal.connect import ConnectorStatus
+lazy from pabal.connect import ConnectorStatus
 
 __all__ = [
     "age_cell",

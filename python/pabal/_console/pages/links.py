@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from pabal._base.display import size_text
 from pabal._console.markup.elements import Child, tag
 from pabal._console.markup.parts import (
@@ -25,9 +23,7 @@ from pabal._console.page_request import Visit, address
 from pabal._console.pages.frame import Page
 from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading, subject
-
-if TYPE_CHECKING:
-    from pabal.admin._links import Lag, LinkStatus, PartitionLag
+lazy from pabal.admin._links import Lag, LinkStatus, PartitionLag
 
 __all__ = ["ROUTES"]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from pabal._console.markup.elements import Child, tag
 from pabal._console.markup.parts import (
@@ -32,11 +31,9 @@ from pabal._console.pages.group_parts import (
 from pabal._console.pages.topic_parts import footnote
 from pabal._console.readings import programs, subjects
 from pabal._health.programs import of_failure
-
-if TYPE_CHECKING:
-    from pabal._health.lag import GroupState, Lag
-    from pabal._protocol.descriptions import GroupMember
-    from pabal.streams._building.changes import StoreDescription
+lazy from pabal._health.lag import GroupState, Lag
+lazy from pabal._protocol.descriptions import GroupMember
+lazy from pabal.streams._building.changes import StoreDescription
 
 __all__ = ["ROUTES"]
 

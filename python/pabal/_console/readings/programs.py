@@ -5,7 +5,7 @@ The addresses of their instances come from records, so the console never connect
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal._console.readings import subjects
 from pabal._console.source import TIMEOUT
@@ -13,9 +13,9 @@ from pabal._console.watch import Reading, subject
 from pabal._health.programs import Programs, read_programs
 from pabal.admin._links.commit_log import SUFFIX
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.streams._building.changes import StoreDescription
+lazy from pabal.streams._building.changes import StoreDescription
+lazy from pabal.streams._live.clients import Clients
+lazy from pabal.streams._live.program_topic import ProgramTopic
 
 __all__ = ["Program", "found_programs", "program"]
 
@@ -38,10 +38,6 @@ def found_programs(reading: Reading) -> Programs:
 @subject(every=10.0)
 def program(reading: Reading, program_id: str) -> Program:
     """The stores, internal topics and addresses of one of the `found_programs`."""
-    # These are slow to import.
-    from pabal.streams._live.clients import Clients
-    from pabal.streams._live.program_topic import ProgramTopic
-
     settings = {**reading.source.connection, "default_api_timeout_ms": TIMEOUT * 1000}
     with Clients(settings.pop("bootstrap_servers"), settings) as clients:
         topic = ProgramTopic(clients, program_id, {program_id + SUFFIX})

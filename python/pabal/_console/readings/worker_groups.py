@@ -5,15 +5,13 @@ from __future__ import annotations
 import math
 import shlex
 from collections.abc import Callable, Collection, Generator, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal._base import real_time
 from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import Reading, Subject
 from pabal._health.connectors import STANDALONE, find_groups, open_connectors
-
-if TYPE_CHECKING:
-    from pabal.connect import Connectors, ConnectorStatus
+lazy from pabal.connect import Connectors, ConnectorStatus
 
 __all__ = ["WorkerGroup", "connectors_of", "sink_reading_as", "worker_group"]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from pabal import errors
 from pabal._base.real_time import attempts, monotonic
@@ -14,9 +13,7 @@ from pabal._client.requests.kafka_nodes import PABAL_SETTING
 from pabal._health.disks import Disks, read_disks
 from pabal._health.layout import Layout, monitor, read_layout
 from pabal._protocol.descriptions import ConfigEntry, FeatureDescription, QuorumDescription
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin
 
 __all__ = ["Entries", "Survey", "read_survey"]
 

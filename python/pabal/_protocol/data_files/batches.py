@@ -21,6 +21,7 @@ from pabal._protocol.data_files.legacy_messages import (
 from pabal._protocol.record_codec import Cursor, Malformed, decode
 from pabal._protocol.record_layouts import DATA
 from pabal.errors import PabalError
+lazy from pabal._host.watchdog import make_directory
 
 __all__ = ["Batch", "CorruptFileError", "StoredRecord", "TruncatedFileError", "read_batches"]
 
@@ -474,8 +475,6 @@ def timestamp_type(batch: Batch) -> str:
 
 def example_file(name: str, content: bytes) -> str:
     """A file for the examples in docstrings."""
-    from pabal._host.watchdog import make_directory
-
     path = os.path.join(make_directory(), name)
     with open(path, "wb") as file:
         file.write(content)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 from datetime import date, timedelta
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 from pabal._base.arguments import flag
 from pabal._base.display import printable
@@ -16,9 +16,8 @@ from pabal.admin._backups.collection import Backups, Location, repository_at
 from pabal.admin._backups.reports import BackupError, Report, warn_of
 from pabal.admin._backups.restoring import restore_into, time_limit
 from pabal.admin._backups.selection import Patterns, Selection
-
-if TYPE_CHECKING:
-    from pabal._client.settings import AdminSettings
+lazy from pabal._client.settings import AdminSettings
+lazy from pabal.admin._backups.saving import save
 
 __all__ = ["BackupError", "Backups", "Report", "backup", "restore"]
 
@@ -72,8 +71,6 @@ def backup(
     ...     pabal.backup(cluster, folder).topics
     ('orders',)
     """
-    from pabal.admin._backups.saving import save  # A restore starts sooner without it.
-
     if wrong := config.keys() & {"keep", "older_than"}:
         raise TypeError(
             f"backup() deletes nothing: write pabal.Backups(path).prune({min(wrong)}=…)"

@@ -18,6 +18,7 @@ from pabal.admin._backups.reports import BackupError, Report, names_of, report_o
 from pabal.admin._backups.repository import Repository
 from pabal.admin._backups.selection import SCHEMAS, Selection
 from pabal.admin._backups.target import Target
+lazy from pabal.admin._backups.rewinding import rewind
 
 
 def time_limit(given: object, name: str = "until") -> int | None:
@@ -86,8 +87,6 @@ def _chosen(
     number = number or numbers[-1]
     manifest = _narrowed(repository.manifest(number), selection)
     if until is not None and until < manifest.time:
-        from pabal.admin._backups.rewinding import rewind
-
         earlier = _narrowed(repository.manifest(numbers[index - 1]), selection) if index else None
         manifest = rewind(repository, manifest, earlier, until)
     elif until is not None and until > manifest.time:

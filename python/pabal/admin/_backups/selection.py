@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable
 from pabal import _core
 from pabal._base.arguments import GroupName, TopicName
 from pabal._client.dead_letters.topics import with_letters
+lazy from pabal.admin._links.creation import alternatives, pattern_of
 
 Patterns = TopicName | GroupName | Iterable[TopicName | GroupName] | None
 
@@ -56,8 +57,6 @@ def _unmatched(patterns: list[str] | None, names: Collection[str]) -> list[str]:
 def _alternatives(patterns: Patterns, name: str) -> list[str] | None:
     if patterns is None:
         return None
-    from pabal.admin._links.creation import alternatives, pattern_of  # Slow to import.
-
     return alternatives(pattern_of(patterns, name))
 
 

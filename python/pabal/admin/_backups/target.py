@@ -17,6 +17,8 @@ from pabal._client.requests.results import Message
 from pabal._protocol.descriptions import TopicPartition
 from pabal.admin._backups.manifest import Manifest, Position, SavedGroup, SavedTopic
 from pabal.admin._backups.reports import BackupError, names_of
+lazy from pabal._client.requests import security
+lazy from pabal._protocol.acls import Acl
 
 _LINK, _STATE, _MIN_IN_SYNC = "pabal.link", "pabal.link.state", "min.insync.replicas"
 _SINCE = "pabal.link.since"
@@ -243,9 +245,6 @@ class Target:
         acls, quotas = self._manifest.acls, self._manifest.quotas
         if not acls and not quotas:
             return
-        from pabal._client.requests import security  # Slow to import.
-        from pabal._protocol.acls import Acl
-
         try:
             limited = [quota.entity for quota in security.describe_quotas(self._client, None)]
             for entity, limits in quotas:

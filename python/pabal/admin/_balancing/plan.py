@@ -7,7 +7,7 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal._base.arguments import BrokerId, broker_ids, mapping_of, topic_name, whole
 from pabal._base.display import html_table, progress_line, size_text, text_table
@@ -29,9 +29,7 @@ from pabal.admin._balancing.state import (
 )
 from pabal.admin._balancing.throttles import Throttles
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal.admin._admin import Admin
+lazy from pabal.admin._admin import Admin, client_of
 
 __all__ = ["DEFAULT_THROTTLE", "Load", "Plan", "cancel_moves", "plan_balance"]
 
@@ -303,8 +301,6 @@ def cancel_moves(admin: Admin) -> int:
 
 
 def _client_of(admin: Admin) -> Client:
-    from pabal.admin._admin import client_of  # Slow to import.
-
     return client_of(admin)
 
 

@@ -18,7 +18,7 @@ import json
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import LOG_END
 from pabal._client import requests
@@ -26,9 +26,7 @@ from pabal._client.requests import Client
 from pabal._client.requests.group_offsets import GroupOffset, GroupOffsets
 from pabal._protocol.descriptions import TopicPartition
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.consuming.consumer import Consumer
 
 __all__ = [
     "CHECKPOINT",

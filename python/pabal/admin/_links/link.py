@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
@@ -51,9 +51,7 @@ from pabal.admin._links.switch import Problem, texts_of
 from pabal.admin._links.truncation import save, settle
 from pabal.admin._links.verification import verify
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._protocol.records import Record
+lazy from pabal._protocol.records import Record
 
 __all__ = ["Link", "create_link", "list_links"]
 

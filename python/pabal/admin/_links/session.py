@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import mapping_of
 from pabal._base.local_clusters import ClusterHandle
@@ -17,9 +17,7 @@ from pabal._client.client_security import ClientSecurity
 from pabal._client.requests import Client
 from pabal._protocol.properties import ConfigOperation
 from pabal.errors import PabalError
-
-if TYPE_CHECKING:
-    from pabal._client.consuming.consumer import Consumer
+lazy from pabal._client.consuming.consumer import Consumer
 
 __all__ = ["Changes", "LinkError", "Session", "Site", "link_settings", "listed", "named"]
 
@@ -150,8 +148,6 @@ class Session:
         return self._consumer("read_uncommitted")
 
     def _consumer(self, isolation_level: str) -> Consumer:
-        from pabal._client.consuming.consumer import Consumer
-
         # A fetch that waits at the end of one partition would hold up that of the next.
         settings = {"isolation_level": isolation_level, "fetch_max_wait_ms": 1, **self._settings}
         # It must not bring back a topic that was deleted to be copied anew.

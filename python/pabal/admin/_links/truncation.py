@@ -22,6 +22,7 @@ from pabal.admin._links.broker_status import Survey, name_of, survey
 from pabal.admin._links.reports import LostRecords
 from pabal.admin._links.session import LinkError, Session, listed
 from pabal.errors import GroupIdNotFoundError
+lazy from pabal.admin._links.transactions import split_by
 
 __all__ = ["Cut", "lost_by", "read", "refuse_loss", "rewinds", "save", "settle"]
 
@@ -52,8 +53,6 @@ def lost_by(session: Session, partition: TopicPartition, cut: Cut, stable: int) 
 
     From the last stable offset on, the records of all transactions count.
     """
-    from pabal.admin._links.transactions import split_by  # Slow to import.
-
     earlier = split_by(session, partition, *cut)
     start = min(earlier, default=cut.start)
     records = chain(

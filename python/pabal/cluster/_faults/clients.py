@@ -11,12 +11,10 @@ import threading
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal._base.local_clusters import OWN_CLIENT_ID, OWNER_CLIENT_ID
-
-if TYPE_CHECKING:
-    from pabal import _core
+lazy from pabal import _core
 
 __all__ = ["Clients", "Fact"]
 

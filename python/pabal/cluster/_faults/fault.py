@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, NamedTuple, Self
+from typing import NamedTuple, Self
 
 from pabal._base.arguments import Connected, id_of, named, whole
 from pabal._base.duration import Duration, seconds
@@ -13,9 +13,7 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
 from pabal._host import deferred_checks
 from pabal.cluster._faults.background import Background
-
-if TYPE_CHECKING:
-    from pabal import _core
+lazy from pabal import _core
 
 __all__ = ["Fault", "NeverFiredError", "Row", "call_text"]
 

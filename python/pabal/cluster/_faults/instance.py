@@ -12,6 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+lazy import psutil
+
 from pabal._base.real_time import monotonic
 from pabal._client.waits.groups import is_behind
 from pabal._host import watchdog
@@ -153,8 +155,6 @@ class Instance:
 
     def _processes(self) -> list[int]:
         """The living processes of its group."""
-        import psutil
-
         living = []
         for pid in psutil.pids():
             with suppress(OSError):

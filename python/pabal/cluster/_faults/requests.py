@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import BrokerId, GroupName, TopicName
@@ -12,9 +12,7 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.cluster._faults.catalog import REQUESTS, request_kind, short_name
 from pabal.cluster._faults.target import FaultTarget, is_selected, known_broker, pattern
-
-if TYPE_CHECKING:
-    from pabal import _core
+lazy from pabal import _core
 
 __all__ = [
     "Request",

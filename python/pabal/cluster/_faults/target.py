@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from pabal._base.arguments import INT32, BrokerId, GroupName, TopicName, id_of, text, whole
 from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._client.requests import Client
-
-if TYPE_CHECKING:
-    from pabal.cluster._faults.table import FaultBroker, FaultTable
+lazy from pabal.cluster._faults.table import FaultBroker, FaultTable
 
 __all__ = [
     "OWN_CLIENT_ID",

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+lazy from importlib.metadata import entry_points
+
 from pabal.connect._api import ConfigError, Connector, Sink, Source
 from pabal.connect._config.fields import imported
 from pabal.connect._config.kafka_config import suggestion
@@ -43,8 +45,6 @@ JAVA = {
 
 def plugins() -> dict[str, str]:
     """Return ``module:class`` by name, of pabal's connectors and those of installed packages."""
-    from importlib.metadata import entry_points
-
     added = {point.name: point.value for point in entry_points(group=ENTRY_POINT_GROUP)}
     return dict(sorted({**added, **BUILT_IN}.items()))
 

@@ -5,16 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Literal, TypedDict
+from typing import Any, Literal, TypedDict
 
 from pabal._base.arguments import TopicName, topic_name, whole
 from pabal._http.properties import tls_settings
 from pabal.connect._api import ConfigError, require, secret
 from pabal.connect._config.kafka_config import KafkaConnectConfig
 from pabal.connect._transforms import Transform
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
+lazy from pabal.registry._client import RegistryClient
 
 MAX_TASKS = 256
 
@@ -116,8 +114,6 @@ class Options:
 
     def registry_client(self) -> RegistryClient | None:
         """Return a client of the schema registry, if there is one."""
-        from pabal.registry._client import RegistryClient
-
         if "avro" not in self.converters.values() or not self.registry:
             return None
         names = [name for name in vars(self) if name.startswith("registry_")]

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable
-from typing import TYPE_CHECKING, Self, TypeVar
-
-if TYPE_CHECKING:
-    import asyncio
+from typing import Self, TypeVar
+lazy import asyncio
 
 T = TypeVar("T")
 
@@ -41,8 +39,6 @@ class Caller:
         if not isinstance(items, AsyncIterator):
             yield from items
             return
-        import asyncio
-
         loop = self._event_loop()
         try:
             while True:
@@ -62,8 +58,6 @@ class Caller:
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:
         if self._loop is None:
-            import asyncio
-
             self._loop = asyncio.new_event_loop()
         return self._loop
 
@@ -73,8 +67,6 @@ class Caller:
     def __exit__(self, *_: object) -> None:
         if self._loop is None:
             return
-        import asyncio
-
         with contextlib.closing(self._loop):
             if left := [task for task in asyncio.all_tasks(self._loop) if task.cancel()]:
                 self._loop.run_until_complete(asyncio.wait(left))

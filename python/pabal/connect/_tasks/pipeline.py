@@ -12,6 +12,7 @@ from pabal.connect._api import Offset, Rejected, SourceBatch, SourceRecord
 from pabal.connect._config.options import Options
 from pabal.connect._tasks.task import Task
 from pabal.connect._transforms import ConnectRecord, Transform, encoded, header_list, transformed
+lazy from pabal.connect._converters import AvroDecoder, Encoder
 
 
 @dataclass(slots=True)
@@ -39,8 +40,6 @@ class Pipeline:
     def _encoders(self) -> dict[str, Transform]:
         if not self._converters:
             return {}
-        from pabal.connect._converters import Encoder
-
         registry = self._options.registry_client()
         return {
             side: Encoder(side, name, registry, is_text=self._is_text)
@@ -86,8 +85,6 @@ def decoders_of(options: Options) -> list[Callable[[ConnectRecord], ConnectRecor
     sides = [side for side, name in reversed(options.converters.items()) if name == "avro"]
     if not sides:
         return []
-    from pabal.connect._converters import AvroDecoder
-
     registry = options.registry_client()
     return [AvroDecoder(side, registry) for side in sides]
 

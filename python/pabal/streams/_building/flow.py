@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, Self, TypeVar
+from typing import Any, Generic, Literal, Self, TypeVar
 
 from pabal._base.arguments import TopicName, mapping_of, text, topic_name
 from pabal._base.duration import Duration
@@ -13,6 +13,8 @@ from pabal._base.guesses import guiding
 from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.serializers import Format, Serializer, serializer_of
 from pabal._client.settings import PartitionerName
+from pabal._rows.column_types import Type, hidden
+from pabal._rows.row_types import row_type, typed
 from pabal.streams._building.destinations import listed_topics
 from pabal.streams._building.grouped import Grouped, as_table
 from pabal.streams._building.node import Columns, Exprs, Node, key_of, labelled
@@ -26,12 +28,8 @@ from pabal.streams._offline import preview
 from pabal.tables._expressions.expr import Expr, IntoExpr, call, column, column_or_literal, literal
 from pabal.tables._expressions.outputs import named_expressions
 from pabal.tables._expressions.windows import optional_microseconds
-from pabal._rows.column_types import Type, hidden
-from pabal._rows.row_types import row_type, typed
-
-if TYPE_CHECKING:
-    from pabal.streams._building.table import Table
-    from pabal.streams._live.clients import Servers
+lazy from pabal.streams._building.table import Table
+lazy from pabal.streams._live.clients import Servers
 
 T = TypeVar("T")
 F = TypeVar("F", bound="Flow[Any]")

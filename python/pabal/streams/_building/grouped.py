@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+from typing import Any, Generic, Literal, TypeVar, cast
 
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
@@ -13,10 +13,8 @@ from pabal.streams._functions.keyed import fold_call, process_call
 from pabal.tables._expressions.expr import Expr, IntoExpr
 from pabal.tables._expressions.outputs import named_expressions
 from pabal.tables._expressions.windows import Window, optional_microseconds
-
-if TYPE_CHECKING:
-    from pabal.streams._building.stream import Stream
-    from pabal.streams._building.table import Table
+lazy from pabal.streams._building.stream import Stream
+lazy from pabal.streams._building.table import Table
 
 __all__ = ["Grouped", "Windowed"]
 

@@ -5,24 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from pabal._base.arguments import text, topic_name
+from pabal._rows.column_types import hidden
+from pabal._rows.row_types import RowType, untyped
 from pabal.errors import InvalidTopicError
 from pabal.streams._building.steps import Step, Steps
 from pabal.tables._expressions.expr import Expr, IntoExpr, column
 from pabal.tables._expressions.functions import record
 from pabal.tables._expressions.outputs import named_expressions
-from pabal._rows.column_types import hidden
-from pabal._rows.row_types import RowType, untyped
-
-if TYPE_CHECKING:
-    from pabal import _core
-    from pabal.streams._failures import OnError
-    from pabal.streams._functions.keyed import KeyedCall
-    from pabal.streams._functions.stateless import Call
-    from pabal.streams._live.clients import Servers
-    from pabal._rows.column_types import Format
+lazy from pabal import _core
+lazy from pabal._rows.column_types import Format
+lazy from pabal.streams._failures import OnError
+lazy from pabal.streams._functions.keyed import KeyedCall
+lazy from pabal.streams._functions.stateless import Call
+lazy from pabal.streams._live.clients import Servers
 
 Columns = Sequence[tuple[str, Expr]]
 Exprs = IntoExpr | Iterable[IntoExpr]

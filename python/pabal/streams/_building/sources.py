@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal._base.arguments import TopicName, topic_name
 from pabal._base.guesses import did_you_mean
@@ -22,9 +22,7 @@ from pabal.streams._building.used_columns import ROW, whole
 from pabal.streams._functions.known_columns import KnownColumns
 from pabal.streams._functions.source_table import SourceTable
 from pabal.streams._functions.translation import Translation
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
+lazy from pabal.registry._client import RegistryClient
 
 Key = str | Sequence[str] | Mapping[str, Any] | type
 # Looks at a source's topic: at its newest records, or those before some offsets.

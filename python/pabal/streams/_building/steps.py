@@ -5,17 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pabal import _core
 from pabal._host.cells import Run, current_run
-
-if TYPE_CHECKING:
-    from pabal.streams._functions.keyed import KeyedCall
-    from pabal.streams._functions.stateless import Call
-    from pabal.tables._expressions.expr import Expr
-    from pabal._rows.column_types import Type
+lazy from pabal._rows.column_types import Type
+lazy from pabal.streams._functions.keyed import KeyedCall
+lazy from pabal.streams._functions.stateless import Call
+lazy from pabal.tables._expressions.expr import Expr
 
 _PASS_KEY_ON = ("select", "filter", "call", "explode", "join_foreign")
 

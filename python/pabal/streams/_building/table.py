@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
+from typing import Any, Literal, TypeVar, get_args
 
 from pabal._base.arguments import flag
 from pabal.streams._building import table_steps
@@ -19,10 +19,8 @@ from pabal.streams._functions import stateless
 from pabal.tables._expressions.expr import IntoExpr
 from pabal.tables._expressions.functions import struct
 from pabal.tables._expressions.outputs import is_total, named_expressions
-
-if TYPE_CHECKING:
-    from pabal.streams._building.stream import Stream
-    from pabal.tables._expressions.aggregating import By
+lazy from pabal.streams._building.stream import Stream
+lazy from pabal.tables._expressions.aggregating import By
 
 __all__ = ["Table"]
 

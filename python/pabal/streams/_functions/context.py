@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from pabal._protocol.record_codec import Cursor
 from pabal._rows.column_types import hidden
-
-if TYPE_CHECKING:
-    from pabal import _core
-    from pabal._base.duration import Duration
+lazy from pabal import _core
+lazy from pabal._base.duration import Duration
 
 __all__ = ["RECORD_COLUMNS", "Context", "RecordColumns"]
 

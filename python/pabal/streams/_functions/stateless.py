@@ -19,6 +19,10 @@ from pabal._client.serializing.serializers import (
     json_serializer,
     serialized,
 )
+from pabal._rows.column_types import Schema
+from pabal._rows.row_types import RowType, entering, row_type, untyped
+from pabal._rows.type_hints import shown, without_none
+from pabal._rows.union_rows import Errors, Kinds, with_types
 from pabal.registry._schemas.serializers import has_record_schema
 from pabal.streams._functions.batch_runner import BatchRunner, table_maker
 from pabal.streams._functions.calls import Call, Outcome, Runner, failure
@@ -33,10 +37,9 @@ from pabal.streams._functions.row_runners import (
     one_result,
 )
 from pabal.streams._functions.signatures import UNKNOWN, Signature, item_of
-from pabal._rows.column_types import Schema
-from pabal._rows.row_types import RowType, entering, row_type, untyped
-from pabal._rows.type_hints import shown, without_none
-from pabal._rows.union_rows import Errors, Kinds, with_types
+lazy from pabal.registry._schemas.schema_ids import SchemaSerializer
+lazy from pabal.streams._functions.async_runner import AsyncRunner
+lazy from pabal.streams._functions.workers import WorkerPool
 
 __all__ = [
     "Call",
@@ -119,8 +122,6 @@ def map_async_call(
     timeout: Duration | None = None,
 ) -> Call:
     """Like `map_call`, for a function whose result is awaited."""
-    from pabal.streams._functions.async_runner import AsyncRunner  # asyncio is slow to import.
-
     signature = Signature("map_async", function)
     if not signature.is_async and returns is None:
         raise TypeError(
@@ -200,10 +201,6 @@ def serializer_call(serializer: Serializer, rows: RowType, topic: str) -> Call:
 
     The serializers of this package get dicts or messages; others get what ``map`` would.
     """
-    from pabal.registry._schemas.schema_ids import (
-        SchemaSerializer,  # The registry's client is slow to import.
-    )
-
     signature = Signature("serializer", serializer)
     takes_dicts = serializer is json_serializer or isinstance(serializer, SchemaSerializer)
     given = untyped(rows.schema) if takes_dicts and rows.format == "json" else signature.rows(rows)
@@ -282,6 +279,4 @@ def _row_call(
 def _opener(label: str, runner: Runner, result: RowType, processes: int) -> Callable[[], Runner]:
     if whole(processes, "processes", 0, _MAX_PROCESSES) == 0:
         return lambda: runner
-    from pabal.streams._functions.workers import WorkerPool  # multiprocessing is slow to import.
-
     return partial(WorkerPool, label, runner, result, processes)

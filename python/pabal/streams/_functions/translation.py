@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING
 
 from pabal import _core
 from pabal._client.serializing.serializers import Deserializer
@@ -21,9 +20,7 @@ from pabal.streams._functions.key_order import KeyOrder
 from pabal.streams._functions.known_columns import KnownColumns
 from pabal.streams._functions.row_runners import RowRunner, Rows, one_result
 from pabal.streams._functions.source_table import SourceTable
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
+lazy from pabal.registry._client import RegistryClient
 
 _PARTS = ("key", "value", "headers")
 

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self
 
 from pabal import _core, errors
 from pabal._base.arguments import Connected
@@ -56,9 +56,7 @@ from pabal.streams._reports import (
 )
 from pabal.streams._times import Times, times_of
 from pabal.streams.settings import checked_settings, http_settings, metrics_address, server_address
-
-if TYPE_CHECKING:
-    from pabal.streams._live.clients import Servers
+lazy from pabal.streams._live.clients import Servers
 
 __all__ = ["Running"]
 

@@ -6,24 +6,22 @@ import logging
 from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import whole
-from pabal._base.real_time import since_1970
 from pabal._base.display import html_table
+from pabal._base.real_time import since_1970
 from pabal._client.consuming.consumer import read_visible
-from pabal.streams._building.collations import check_comparisons
-from pabal.streams._failures import FailureHandler
 from pabal.streams._building.catalog import ClusterCatalog
-from pabal.streams._live.clients import Clients
+from pabal.streams._building.collations import check_comparisons
 from pabal.streams._building.node import Node
-from pabal.streams._offline import in_memory
 from pabal.streams._building.steps import Step
-
-if TYPE_CHECKING:
-    from pabal._client.consuming.consumer import Consumer
-    from pabal.streams._live.clients import Servers
+from pabal.streams._failures import FailureHandler
+from pabal.streams._live.clients import Clients
+from pabal.streams._offline import in_memory
+lazy from pabal._client.consuming.consumer import Consumer
+lazy from pabal.streams._live.clients import Servers
 
 _log = logging.getLogger("pabal.streams")
 _MOST_RECORDS = 100_000  # Of each source.

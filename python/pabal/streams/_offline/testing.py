@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import INT32, TopicName, flag, text, whole
@@ -24,9 +24,7 @@ from pabal.streams._queries import TableView
 from pabal.streams._reports import with_sources
 from pabal.streams._times import Times, times_of
 from pabal.tables._expressions.windows import total
-
-if TYPE_CHECKING:
-    from pabal._rows.row_types import RowType
+lazy from pabal._rows.row_types import RowType
 
 __all__ = ["OutputRecord", "TestClock", "TestDriver"]
 

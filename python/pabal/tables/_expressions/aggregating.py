@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Literal, get_args
+from typing import Literal, get_args
 
 from pabal._base.arguments import flag, whole
-
-if TYPE_CHECKING:
-    from pabal.tables._expressions.expr import Expr, IntoExpr, Scalar
+lazy from pabal.tables._expressions.expr import Expr, IntoExpr, Scalar
 
 type By = Expr | str | Iterable[Expr | str]
 Interpolation = Literal["nearest", "lower", "higher", "midpoint", "linear"]

@@ -6,13 +6,11 @@ import re
 from datetime import time as time_of_day
 from datetime import timedelta
 from decimal import Decimal
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from pabal.tables._expressions.dtypes import column_type
 from pabal.tables._expressions.windows import interval
-
-if TYPE_CHECKING:
-    from pabal.tables._expressions.expr import Expr, IntoExpr
+lazy from pabal.tables._expressions.expr import Expr, IntoExpr
 
 Ambiguous = Literal["raise", "earliest", "latest", "null"]
 

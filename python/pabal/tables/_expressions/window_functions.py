@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.arguments import text, whole
 from pabal._base.duration import Duration
 from pabal.tables._expressions.aggregating import Aggregating
 from pabal.tables._expressions.windows import Window, microseconds, sliding
-
-if TYPE_CHECKING:
-    from pabal.tables._expressions.expr import Expr, IntoExpr
+lazy from pabal.tables._expressions.expr import Expr, IntoExpr
 
 
 class LookingBack(Aggregating):

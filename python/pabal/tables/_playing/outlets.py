@@ -4,15 +4,13 @@ import inspect
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pabal._base.loaded import loaded
 from pabal._client.producing.producer import Producer
 from pabal.errors import KafkaError
 from pabal.tables._playing.records import Outgoing
-
-if TYPE_CHECKING:
-    from pabal._core import DeliveryFuture
+lazy from pabal._core import DeliveryFuture
 
 __all__ = ["Outlet", "PabalOutlet", "outlet_of"]
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from pabal._base.arguments import flag
 from pabal._base.notices import warn
@@ -37,10 +37,9 @@ from pabal.tables._search.filtering import Sieve
 from pabal.tables._search.key_choice import KeySieve
 from pabal.tables._search.terms import Term
 from pabal.tables._source import Source
-
-if TYPE_CHECKING:
-    from pabal._rows.avro_defaults import AvroDefaults
-    from pabal.tables._expressions.expr import Expr
+lazy from pabal._rows.avro_defaults import AvroDefaults
+lazy from pabal.registry._schemas.serializers import is_lossless
+lazy from pabal.tables._expressions.expr import Expr
 
 _REGISTRY_SECONDS = 2.0
 _BINARY_FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf"}
@@ -236,8 +235,6 @@ class RowDecoder:
         deserializer, data = self._chosen[part], getattr(record, part)
         if deserializer is None or data is None or deserializer in _OF_FORMATS:
             return True
-        from pabal.registry._schemas.serializers import is_lossless
-
         with suppress(ValueError):
             return is_lossless(deserializer, data) or _is_same(
                 self.decode(record, part), self._plain.decode(record, part)
@@ -250,8 +247,6 @@ class RowDecoder:
 
     @cached_property
     def _defaults(self) -> AvroDefaults:
-        from pabal._rows.avro_defaults import AvroDefaults
-
         assert self._schemas is not None
         return AvroDefaults(self._schemas.registry, f"{self.topic}-value", self.fields)
 

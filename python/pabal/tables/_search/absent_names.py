@@ -6,6 +6,7 @@ from typing import Literal, NamedTuple
 from pabal._base.guesses import nearest
 from pabal.tables._search.field_paths import Path, paths_into
 from pabal.tables._search.terms import VALUE, Term, Word, constant, walk
+lazy from pabal._rows.decoding import is_envelope
 
 _POSITIONS = ("partition", "offset", "timestamp")
 _MOST_LISTED = 12
@@ -43,8 +44,6 @@ class AbsentNames:
 
     def describe(self, unseen: Unseen) -> str:
         """Return what is missing, what was probably meant, and how to allow the absence."""
-        from pabal._rows.decoding import is_envelope  # It loads the formats.
-
         kind, name, others = unseen
         known = {one.lower(): one for one in (*(_POSITIONS if kind == "field" else ()), *others)}
         text = f"no record that was read has the {kind} {name!r}"

@@ -16,6 +16,7 @@ from pabal._rows.registry_formats import SCHEMA_IDS, Decoder, framed
 from pabal.tables._search.decoding import RecordDecoder
 from pabal.tables._search.known_fields import KnownFields
 from pabal.tables._search.terms import VALUE, FilterError, Term, parsed, walk
+lazy from pabal._rows.avro_defaults import AvroDefaults
 
 HEADERS = [*DESCRIBING, SCHEMA_IDS["value"]]
 
@@ -70,8 +71,6 @@ class Declarations:
             fields = from_json(decoded.json)
             names = fields if isinstance(fields, dict) else ()
             return structure_of(dict.fromkeys(names, NULL)), None, 0
-        from pabal._rows.avro_defaults import AvroDefaults
-
         schema_id, data, prefix_bytes = frame
         plan = AvroDefaults(decoder.registry, self._subject, self._read).plan(schema_id)
         is_computed = self._is_deserialized and self._outer_fields - plan.type.columns.keys()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from pabal import _core
 from pabal._base.plurals import counted
@@ -19,12 +19,13 @@ from pabal._protocol.records import Record
 from pabal.tables._search.absent_names import AbsentNames, Unseen
 from pabal.tables._search.field_paths import paths_into
 from pabal.tables._search.terms import VALUE, FilterError, Term, walk
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
-    from pabal.tables._expressions.expr import Expr
-    from pabal.tables._search.decoding import Part, RecordDecoder
-    from pabal.tables._search.part_view import PartView
+lazy from pabal._rows.registry_formats import PARTS
+lazy from pabal.registry._client import RegistryClient
+lazy from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._search import expressions, language
+lazy from pabal.tables._search.declarations import HEADERS, Declarations
+lazy from pabal.tables._search.decoding import Part, RecordDecoder, decoder_for
+lazy from pabal.tables._search.part_view import PartView
 
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
 _MOST = 16_384
@@ -90,11 +91,6 @@ class Sieve:
             return
         condition = condition_of(where)
         terms = list(walk(condition))
-        from pabal._rows.registry_formats import PARTS  # They load the formats.
-        from pabal.tables._search.declarations import HEADERS, Declarations
-        from pabal.tables._search.decoding import decoder_for
-        from pabal.tables._search.part_view import PartView
-
         self._decoder = decoder_for(topic, registry)
         for part in PARTS:
             view = PartView(part, terms, self._decoder, (deserializers or {}).get(part))
@@ -301,11 +297,7 @@ def condition_of(where: str | Expr | Term) -> Term:
     if isinstance(where, Term):
         return where
     if isinstance(where, str):
-        from pabal.tables._search import language
-
         return language.parse(where)
-    from pabal.tables._search import expressions  # It loads all of Streams.
-
     return expressions.translate(where)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
 from pabal._base.notices import log_once
@@ -24,9 +24,7 @@ from pabal.registry._client import RegistryClient, RegistryUnavailableError
 from pabal.tables._search.declarations import layout_if_valid
 from pabal.tables._search.filtering import Findings, Sieve, condition_of
 from pabal.tables._search.terms import KEY, Term, all_of, any_of, call, constant
-
-if TYPE_CHECKING:
-    from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._expressions.expr import Expr
 
 
 class KeySieve(Sieve):

@@ -11,6 +11,7 @@ from pabal._rows.protobuf_types import message_type
 from pabal._rows.registry_formats import Decoder
 from pabal.registry._client import RegistryError, RegistryUnavailableError, latest_schema
 from pabal.tables._search.field_paths import Path
+lazy from pabal._rows.avro_reading import AvroReader
 
 
 class KnownFields:
@@ -39,8 +40,6 @@ class KnownFields:
 
     @cached_property
     def _latest(self) -> Any:
-        from pabal._rows.avro_reading import AvroReader
-
         # A filter on JSON needs no registry, and the user may have the right to look up ids only.
         with suppress(RegistryError, RegistryUnavailableError, ImportError, ValueError):
             if not self._decoder or not (

@@ -8,7 +8,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Unpack
+from typing import Any, Literal, NamedTuple, Unpack
 
 from pabal._base.arguments import (
     INT32,
@@ -35,11 +35,11 @@ from pabal.tables._search.following import follow
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader
 from pabal.tables._search.report import Ending, Found, Report
-
-if TYPE_CHECKING:
-    from pabal.registry._client import RegistryClient
-    from pabal.tables._expressions.expr import Expr
-    from pabal.tables._search.terms import Term
+lazy from pabal._rows.unwrapping import Unwrapper
+lazy from pabal.registry._client import RegistryClient
+lazy from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._search.key_choice import KeySieve
+lazy from pabal.tables._search.terms import Term
 
 __all__ = ["Rewritten", "Search", "newest", "search"]
 
@@ -174,12 +174,8 @@ class Search:
         if key is None:
             self._sieve = Sieve(condition, registry, self._topic)
         else:
-            from pabal.tables._search.key_choice import KeySieve  # It loads the formats.
-
             self._sieve = KeySieve(key, condition, registry, self._topic)
         if flag(unwrap, "unwrap"):
-            from pabal._rows.unwrapping import Unwrapper  # It loads the formats.
-
             unwrapper = Unwrapper(registry, note=self._sieve.note_failure)
             self._sieve.rewrite(unwrapper, returns_stored=True)
         if isinstance(where, Rewritten):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
 from pabal._client.serializing.serializers import Serializer
@@ -20,9 +20,8 @@ from pabal.registry._client import (
 )
 from pabal.tables._reading.decoding import parsed
 from pabal.tables._search.schema_use import names_a_schema
-
-if TYPE_CHECKING:
-    from pabal.registry._schemas.typed_json import SchemaWriter
+lazy from pabal.registry._schemas.carrying import carried
+lazy from pabal.registry._schemas.typed_json import SchemaWriter
 
 __all__ = ["Registry", "TopicSchemas"]
 
@@ -79,10 +78,6 @@ class TopicSchemas:
 
     def _writer(self, schema_id: int) -> SchemaWriter:
         if schema_id not in self._writers:
-            from pabal.registry._schemas.typed_json import (
-                SchemaWriter,  # It needs the schema's library.
-            )
-
             assert self._registry is not None
             self._writers[schema_id] = SchemaWriter(client_of(self._registry), schema_id)
         return self._writers[schema_id]
@@ -111,8 +106,6 @@ class TopicSchemas:
         return self._ids[source, part, schema_id]
 
     def _carried(self, source: Registry, topic: str, part: Part, old: int | UUID) -> int | None:
-        from pabal.registry._schemas.carrying import carried
-
         if isinstance(old, int) and not self.is_foreign(source):
             return old
         try:

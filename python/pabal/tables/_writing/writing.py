@@ -26,6 +26,7 @@ from pabal.tables._writing.chunks import (
     chunks_of_values,
     milliseconds,
 )
+lazy from pabal.tables._files.text_files import chunks_of_file
 
 
 def chunks_of(
@@ -42,8 +43,6 @@ def chunks_of(
         )
     is_file = isinstance(data, str | os.PathLike)
     if is_file and not is_parquet(data := Path(data).expanduser()):
-        from pabal.tables._files.text_files import chunks_of_file  # It compiles many patterns.
-
         return chunks_of_file(data, recipe, file_options)
     if file_options:
         raise TypeError(f"{', '.join(file_options)} can only be given for a CSV file")
