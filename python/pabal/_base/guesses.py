@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import functools
-import inspect
 from collections.abc import Callable, Collection, Iterable
 from importlib import import_module
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, NoReturn, cast
 
 from pabal._base.habits import LINES, SYNONYMS
@@ -251,7 +250,6 @@ def _refuse_attribute(self: object, name: str, known_as: str | None = None) -> N
 
 def _can_be_wrapped(member: object) -> bool:
     """Whether it is a plain function that does not pass unknown keywords on."""
-    special = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-    return inspect.isfunction(member) and not (
-        member.__code__.co_flags & (special | inspect.CO_VARKEYWORDS)
-    )
+    # CO_VARKEYWORDS, CO_GENERATOR, CO_COROUTINE and CO_ASYNC_GENERATOR: `inspect` loads slowly.
+    special = 0x08 | 0x20 | 0x80 | 0x200
+    return isinstance(member, FunctionType) and not member.__code__.co_flags & special

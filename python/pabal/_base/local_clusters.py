@@ -160,7 +160,7 @@ def located(
     >>> located(cluster, {})[0] == cluster.bootstrap_servers
     True
     """
-    if not isinstance(address, ClusterHandle):
+    if isinstance(address, str) or not isinstance(address, ClusterHandle):  # The latter is slow.
         if isinstance(address, str) and address in dead_addresses:
             raise RuntimeError(dead_addresses[address])
         return address, dict(settings)

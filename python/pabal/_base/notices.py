@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
+import sys
 import warnings
 from functools import lru_cache
+from types import FrameType
 
 
 def warn(message: str) -> None:
     """Issue a `RuntimeWarning` for the nearest caller outside of pabal."""
-    frame, level = inspect.currentframe(), 1
+    frame: FrameType | None = sys._getframe()
+    level = 1
     while frame and frame.f_globals.get("__name__", "").startswith(("pabal.", "contextlib")):
         frame, level = frame.f_back, level + 1
     warnings.warn(message, RuntimeWarning, stacklevel=level)

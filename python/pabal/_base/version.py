@@ -1,9 +1,12 @@
 """The version of the installed package, and the commit that it was built from."""
 
-from importlib.metadata import version
+import re
+from importlib.metadata import distributions
 from pathlib import Path
 
-__version__: str = version("pabal")
+# `importlib.metadata.version` would import the parser of e-mails, which is slow.
+_METADATA = next(iter(distributions(name="pabal"))).read_text("METADATA") or ""
+__version__: str = re.findall(r"^Version: (\S+)", _METADATA, re.MULTILINE)[0]
 
 
 def commit() -> str:

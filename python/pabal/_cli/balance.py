@@ -14,7 +14,7 @@ from pabal._cli.parser import CommandParser, byte_rate, node_id, replication_fac
 from pabal._cli.terminal import print_json
 from pabal._host.signals import interrupted_by
 from pabal.admin._balancing import Plan, cancel_moves, plan_balance
-from pabal.admin._balancing.plan import DEFAULT_THROTTLE
+from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
 from pabal.errors import PabalError
 
 __all__ = ["add_options"]

@@ -9,7 +9,7 @@ from pabal._cli.connection import connected, nearest_topic
 from pabal._cli.parser import CommandParser, partition
 from pabal._cli.terminal import confirm, print_json, printable
 from pabal._client import requests
-lazy from pabal._protocol.descriptions import TopicPartition
+lazy from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["add_give_up_command"]
 

@@ -19,12 +19,8 @@ from pabal._cli.connection import (
 from pabal._cli.parser import CommandParser, topic_partitions
 from pabal._cli.terminal import coloured, print_json, print_table, printable
 from pabal._client import requests
-from pabal._protocol.descriptions import (
-    GroupDescription,
-    GroupPartition,
-    SharePartition,
-    TopicPartition,
-)
+from pabal._protocol.descriptions import GroupDescription, GroupPartition, SharePartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._group import SHARE_COLUMNS, Group, group_of, lag_text, share_row, share_warnings
 from pabal.admin._reset import parse_place
 from pabal.errors import InvalidConfigError, LeaderNotAvailableError, PabalError

@@ -5,7 +5,6 @@ The core counts signals below Python, so the program's handlers stay as they are
 
 from __future__ import annotations
 
-import inspect
 import signal
 import sys
 import threading
@@ -13,6 +12,7 @@ import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import lru_cache
+from types import FrameType
 from typing import Any
 
 from pabal import _core
@@ -48,7 +48,7 @@ def is_in_handler(earlier: SignalMark | None) -> bool:
         return False
     handlers = [*_handlers().values(), *(earlier.handlers.values() if earlier else ())]
     codes = set(map(_code_of, handlers))
-    frame = inspect.currentframe()
+    frame: FrameType | None = sys._getframe()
     while frame is not None and frame.f_code not in codes:
         frame = frame.f_back
     return frame is not None
@@ -97,6 +97,6 @@ def _handlers_of(_generation: int) -> dict[int, object]:
 
 def _code_of(handler: Any) -> object:
     function = getattr(handler, "func", handler)  # Of a partial.
-    if not inspect.isroutine(function):
+    if not hasattr(function, "__code__"):
         function = type(function).__call__
     return getattr(function, "__code__", None)

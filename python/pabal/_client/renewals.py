@@ -30,7 +30,7 @@ _FAILURES_TO_WARN = 3  # In a row. A single one is normal during a rebalance.
 
 
 class _Renewal(NamedTuple):
-    call: _core.PendingCall[None]
+    call: "_core.PendingCall[None]"
     partitions: list[Partition]
     began_at: float
 

@@ -7,8 +7,8 @@ cancellations are raised at the ``yield``, so a call changes the consumer only a
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Generator
+from types import CoroutineType
 from typing import NamedTuple
 
 from pabal import _core
@@ -37,7 +37,7 @@ class Uninterrupted(NamedTuple):
 type Steps[T] = Generator[float | Listen | Uninterrupted, None, T]
 
 
-def answer[T](call: _core.PendingCall[T]) -> Steps[T]:
+def answer[T](call: "_core.PendingCall[T]") -> Steps[T]:
     """Return the result of a request."""
     while not call.done():
         yield LONGEST_WAIT
@@ -46,7 +46,7 @@ def answer[T](call: _core.PendingCall[T]) -> Steps[T]:
 
 def call_plain(listener: Callable[[], object]) -> None:
     """Call a listener outside an event loop."""
-    if inspect.iscoroutine(result := listener()):
+    if isinstance(result := listener(), CoroutineType):
         result.close()
         raise TypeError(
             f"cannot await the rebalance listener {result.__name__} outside an event loop: write "

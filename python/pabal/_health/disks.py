@@ -10,7 +10,8 @@ from pabal._base.arguments import LOG_END
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._health.layout import Layout, monitor
-from pabal._protocol.descriptions import LogDir, ReplicaLog, TopicPartition
+from pabal._protocol.descriptions import LogDir, ReplicaLog
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._balancing.state import replica_sizes
 lazy from pabal.admin._admin import Admin
 

@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 
 from pabal._base.plurals import counted
 from pabal._health.internal_names import internal_among
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "SCOPE",

@@ -23,7 +23,8 @@ from pabal._health.reader_findings import of_groups, of_transactions
 from pabal._health.replica_findings import of_leaderless, of_replicas
 from pabal._health.settings import Settings, read_settings
 from pabal._health.transactions import Transactions, read_transactions
-from pabal._protocol.descriptions import LogDir, TopicPartition
+from pabal._protocol.descriptions import LogDir
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._admin import Admin, connection_of
 from pabal.admin._balancing.throttles import LISTS
 

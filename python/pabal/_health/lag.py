@@ -11,7 +11,8 @@ from typing import NamedTuple
 from pabal._client.requests.counting import Mark, Tally
 from pabal._client.requests.lag import Lag, Position, total_lag
 from pabal._health.history import LagHistory, LagPoint
-from pabal._protocol.descriptions import GroupDescription, TopicPartition
+from pabal._protocol.descriptions import GroupDescription
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["GroupState", "Groups", "Lag", "Position", "Rest", "total_lag"]
 

@@ -18,9 +18,8 @@ from pabal._protocol.descriptions import (
     ClusterDescription,
     QuorumDescription,
     Reassignment,
-    TopicDescription,
-    TopicPartition,
 )
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.admin._admin import Admin, client_of
 
 __all__ = ["Layout", "monitor", "read_layout"]

@@ -9,7 +9,7 @@ from pabal._base import real_time
 from pabal._client.requests import Client
 from pabal._client.requests.offsets import Span, spans
 from pabal._health.layout import Layout, monitor
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 lazy from pabal.admin._admin import Admin
 
 __all__ = ["Offsets", "Span", "offsets_at", "read_offsets"]

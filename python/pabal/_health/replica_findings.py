@@ -8,7 +8,8 @@ from pabal._base.plurals import counted
 from pabal._health.disks import Disks
 from pabal._health.finding import Finding, Severity, named, partitions_text, summed
 from pabal._health.layout import Layout
-from pabal._protocol.descriptions import DamagedRange, ReplicaLog, TopicPartition
+from pabal._protocol.descriptions import DamagedRange, ReplicaLog
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["of_leaderless", "of_replicas"]
 

@@ -17,7 +17,8 @@ from pabal._client.requests.transactions import (
     producers,
 )
 from pabal._health.layout import Layout, monitor
-from pabal._protocol.descriptions import TopicPartition, TransactionDescription
+from pabal._protocol.descriptions import TransactionDescription
+from pabal._protocol.partitions import TopicPartition
 lazy from pabal.admin._admin import Admin
 
 __all__ = ["Hold", "OpenTransaction", "Transactions", "read_transactions"]

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import inspect
 import linecache
+import sys
 from dataclasses import dataclass
+from types import FrameType
 from typing import Any
 
 from pabal._base.loaded import loaded
@@ -38,7 +39,7 @@ def cells_run_in(space: object) -> list[str]:
 
 def current_run() -> Run:
     """Return the execution that the caller is a part of. A loop is one execution."""
-    frame = inspect.currentframe()
+    frame: FrameType | None = sys._getframe()
     # Some versions of IPython name the code of a cell after its line.
     while frame is not None and not frame.f_code.co_name.startswith(("<module>", "<cell line:")):
         frame = frame.f_back

@@ -7,9 +7,8 @@ it could not do. When the process exits, those that are still open end in the or
 from __future__ import annotations
 
 import atexit
-import dis
-import inspect
 import logging
+import opcode
 import os
 import signal
 import sys
@@ -177,7 +176,7 @@ def has_returned() -> bool:
     """
     if (frame := _exit.main_frame) is None or hasattr(sys, "ps1"):
         return False
-    return dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN")
+    return opcode.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN")
 
 
 def is_in_exit_handler() -> bool:
@@ -244,7 +243,7 @@ class _Exit:
     def follow_main_thread(self) -> None:
         """Keep the program's outermost frame, which later shows how it has ended."""
         if threading.current_thread() is threading.main_thread():
-            *_, (self.main_frame, _) = traceback.walk_stack(inspect.currentframe())
+            *_, (self.main_frame, _) = traceback.walk_stack(sys._getframe())
 
     def follow_multiprocessing(self, *, flushes: bool) -> None:
         """A forked worker skips the handlers of `atexit`, but runs those of its own module."""

@@ -12,7 +12,7 @@ from pabal._client.settings import PartitionerName
 from pabal._keys.look import Look
 from pabal._keys.placement import CLEAR_SHARE, HASHES, Place, Rule, explain, fit
 from pabal._keys.spelling import BARE, Spelling
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal._rows.json_values import from_json
 
 EXAMPLE_COUNT = 200  # So many of a call's first keys are compared with the topic's.

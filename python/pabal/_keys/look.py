@@ -21,8 +21,7 @@ from pabal._client.serializing.json_writing import ExactNumber
 from pabal._client.steps import run_steps
 from pabal._keys.placement import Placement, explain
 from pabal._keys.spelling import Spelling, is_integer, spelling_of, with_kinds
-from pabal._protocol.descriptions import TopicDescription
-from pabal._protocol.partitions import TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal._protocol.records import Record
 from pabal._rows.json_values import from_json
 from pabal._rows.layout import layout_of

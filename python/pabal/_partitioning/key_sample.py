@@ -22,7 +22,7 @@ from pabal._client.requests.results import Message
 from pabal._client.requests.sending import ask
 from pabal._partitioning.filling import Bar, KeyPart, bar_of
 from pabal._protocol.data_files.batches import Batch, CorruptFileError, batches_in, encoded_records
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal._protocol.record_codec import Cursor, Malformed
 
 __all__ = ["KeySample"]

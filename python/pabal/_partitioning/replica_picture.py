@@ -20,12 +20,8 @@ from pabal._client.requests.replica_logs import ReplicaReader
 from pabal._client.requests.sending import UNREACHABLE
 from pabal._partitioning.lanes import MOST_LANES, NEWEST_OFFSETS, Replica
 from pabal._partitioning.record_states import Entry, Log, entries_of, with_records
-from pabal._protocol.descriptions import (
-    BrokerNode,
-    PartitionState,
-    TopicDescription,
-    TopicPartition,
-)
+from pabal._protocol.descriptions import BrokerNode
+from pabal._protocol.partitions import PartitionState, TopicDescription, TopicPartition
 
 __all__ = ["ANSWER_SECONDS", "Brokers", "most_notable"]
 

@@ -24,13 +24,8 @@ from pabal._partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal._partitioning.picture import Picture
 from pabal._partitioning.ranking import ranking_of_bars
 from pabal._partitioning.replica_picture import ANSWER_SECONDS, Brokers, most_notable
-from pabal._protocol.descriptions import (
-    GroupDescription,
-    GroupMember,
-    GroupPartition,
-    TopicDescription,
-    TopicPartition,
-)
+from pabal._protocol.descriptions import GroupDescription, GroupMember, GroupPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.admin._group import Group
 from pabal.errors import RetriableError
 

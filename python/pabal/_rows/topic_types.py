@@ -10,7 +10,7 @@ from operator import itemgetter
 from typing import Any
 
 from pabal import errors
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal._rows import announced_columns
 from pabal._rows.column_types import Columns, Type, type_named

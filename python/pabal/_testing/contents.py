@@ -8,7 +8,8 @@ from contextlib import suppress
 
 from pabal import errors
 from pabal._client import requests
-from pabal._protocol.descriptions import GroupMember, TopicPartition
+from pabal._protocol.descriptions import GroupMember
+from pabal._protocol.partitions import TopicPartition
 from pabal._testing.coordinators import remove_group
 from pabal._testing.state import Key, State, of_kind
 from pabal._testing.topics import SavedTopic

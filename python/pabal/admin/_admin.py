@@ -58,11 +58,10 @@ from pabal._protocol.descriptions import (
     Reassignment,
     ReplicaLog,
     ReplicaSize,
-    TopicDescription,
-    TopicPartition,
     TransactionDescription,
     TransactionListing,
 )
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal._protocol.positions import Position, position_in, timestamp_of
 from pabal._protocol.properties import (
     CONFIG_RESOURCES,

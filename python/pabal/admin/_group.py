@@ -33,8 +33,8 @@ from pabal._protocol.descriptions import (
     GroupMember,
     GroupPartition,
     SharePartition,
-    TopicPartition,
 )
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._reset import Place, new_offsets
 from pabal.errors import PabalError
 lazy from pabal._client.dead_letters.redriving import redrive

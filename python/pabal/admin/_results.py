@@ -14,7 +14,6 @@ from pabal._protocol.descriptions import (
     GroupMember,
     GroupPartition,
     LogDir,
-    OffsetAndMetadata,
     ProducerState,
     QuorumDescription,
     QuorumReplica,
@@ -23,10 +22,10 @@ from pabal._protocol.descriptions import (
     ReplicaLog,
     ReplicaSize,
     SharePartition,
-    TopicDescription,
     TransactionDescription,
     TransactionListing,
 )
+from pabal._protocol.partitions import OffsetAndMetadata, TopicDescription
 
 __all__ = [
     "Acl",

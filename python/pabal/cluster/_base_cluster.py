@@ -24,7 +24,8 @@ from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._base.real_time import monotonic
 from pabal._client import requests
 from pabal._protocol.properties import topic_properties
-from pabal.admin._balancing.plan import DEFAULT_THROTTLE, Plan
+from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
+from pabal.admin._balancing.plan import Plan
 from pabal.admin._balancing.scope import Factors, Topics
 from pabal.admin._group import Group, group_of
 from pabal.cluster import _access

@@ -1,8 +1,8 @@
 """Ends the clients of a local cluster while its brokers still serve them."""
 
-import inspect
 from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
+from types import FunctionType
 from typing import Any
 
 from pabal._base.loaded import loaded
@@ -72,8 +72,9 @@ def refuse_calls(client: object, reason: str) -> None:
     def refuse(*_arguments: object, **_options: object) -> None:
         raise RuntimeError(reason)
 
-    for name, _ in inspect.getmembers(type(client), inspect.isfunction):
-        if not name.startswith("_") and name != "close":
+    for name in dir(kind := type(client)):
+        is_method = isinstance(getattr(kind, name, None), FunctionType)
+        if is_method and not name.startswith("_") and name != "close":
             vars(client)[name] = refuse
 
 

@@ -18,7 +18,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._host import reruns
-from pabal.admin._balancing.plan import DEFAULT_THROTTLE
+from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
 from pabal.cluster import _access, _resizing
 from pabal.cluster._base_cluster import BaseCluster, deadline_of
 from pabal.cluster._broker import Broker, Isolation, start_brokers

@@ -10,7 +10,7 @@ from pathlib import Path
 from pabal._base.real_time import time_until
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.cluster._broker import Broker
 from pabal.cluster._quorum import MetadataQuorum
 from pabal.cluster._waiting import wait_until

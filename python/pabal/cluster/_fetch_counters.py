@@ -17,7 +17,8 @@ from pabal._client import requests as _requests
 from pabal._client.requests import Client
 from pabal._client.waits.groups import other_groups
 from pabal._client.waits.loop import NotYet
-from pabal._protocol.descriptions import GroupDescription, GroupMember, TopicPartition
+from pabal._protocol.descriptions import GroupDescription, GroupMember
+from pabal._protocol.partitions import TopicPartition
 from pabal.cluster._faults.catalog import request_kind
 from pabal.cluster._faults.requests import Request, read_requests
 from pabal.cluster._faults.table import FaultTable

@@ -7,7 +7,7 @@ import html
 from pabal._base.arguments import address_text
 from pabal._base.display import html_table
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.cluster._backend import Backend
 from pabal.cluster._local_backend import LocalBackend
 from pabal.errors import PabalError

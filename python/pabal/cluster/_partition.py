@@ -7,7 +7,7 @@ from dataclasses import astuple
 from typing import TYPE_CHECKING, Any, Protocol, Unpack
 
 from pabal._base.guesses import guiding
-from pabal._protocol.descriptions import PartitionState
+from pabal._protocol.partitions import PartitionState
 lazy from pabal.tables import FrameOptions, ReadOptions, Row, Rows
 lazy from pabal.tables._options import Filter, HeadOptions
 lazy from pabal.tables._row import has_row

@@ -34,7 +34,7 @@ from pabal._client.requests import Client
 from pabal._client.waits.aio import awaited
 from pabal._client.waits.groups import topic_names
 from pabal._client.waits.loop import Wait
-from pabal._protocol.descriptions import PartitionState
+from pabal._protocol.partitions import PartitionState
 from pabal.admin._group import Group, group_of
 from pabal.cluster._partition import Partition, partition_of
 from pabal.errors import InvalidPartitionsError, PabalError

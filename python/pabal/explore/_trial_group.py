@@ -15,7 +15,7 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal._host import ending
 from pabal._partitioning.fonts import make_readable
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.cluster._cluster import Cluster, parts_of
 lazy from pabal._client.consuming.consumer import Consumer

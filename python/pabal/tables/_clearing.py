@@ -9,7 +9,7 @@ from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._keys.agreement import forget
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PolicyViolationError
 from pabal.tables._topic_config import TopicConfig
 

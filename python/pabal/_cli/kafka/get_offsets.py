@@ -18,7 +18,7 @@ from pabal._cli.kafka.tool import (
 )
 from pabal._cli.parser import partition, whole
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError
 
 __all__ = ["main"]

@@ -8,11 +8,8 @@ import sys
 from collections.abc import Sequence
 from datetime import datetime, timezone
 
-from pabal._client import requests
 from pabal._base.arguments import INT64, LOG_END, LOG_START, timestamp
 from pabal._base.duration import parse_duration
-from pabal._protocol.properties import read_text
-from pabal._client.requests import Client
 from pabal._cli.groups import topic_partitions
 from pabal._cli.kafka import java
 from pabal._cli.kafka.group_tables import (
@@ -23,9 +20,12 @@ from pabal._cli.kafka.group_tables import (
 )
 from pabal._cli.kafka.tool import ToolParser, leaders_of
 from pabal._cli.parser import partition, whole
-from pabal._protocol.descriptions import TopicPartition
-from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
+from pabal._client import requests
+from pabal._client.requests import Client
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.positions import parse_time
+from pabal._protocol.properties import read_text
+from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
 
 __all__ = [
     "POSITIONS",

@@ -11,7 +11,8 @@ from pabal._cli.kafka import java
 from pabal._cli.kafka.tool import leaders_of
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import GroupDescription, GroupMember, TopicPartition
+from pabal._protocol.descriptions import GroupDescription, GroupMember
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, PabalError
 
 __all__ = [

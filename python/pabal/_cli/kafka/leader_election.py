@@ -10,7 +10,7 @@ from pabal._cli.kafka.tool import connected, tool_parser
 from pabal._cli.parser import partition
 from pabal._cli.terminal import printable
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import ElectionNotNeededError, PabalError
 
 __all__ = ["main"]

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from pabal._base.arguments import INT32, text, whole
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.properties import read_text
 from pabal.errors import PabalError
 

@@ -31,7 +31,7 @@ from pabal._cli.terminal import printable
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.replicas import Replica
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 
 __all__ = ["main"]

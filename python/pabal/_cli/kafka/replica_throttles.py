@@ -10,7 +10,7 @@ from pabal._cli.terminal import printable
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.sending import UNREACHABLE
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._balancing.throttles import LISTS, RATES
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 

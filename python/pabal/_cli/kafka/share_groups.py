@@ -20,7 +20,8 @@ from pabal._cli.kafka.group_tables import CommandFailed, print_failure
 from pabal._cli.kafka.tool import UNREACHABLE, ToolParser, connected, tool_parser
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import GroupDescription, TopicPartition
+from pabal._protocol.descriptions import GroupDescription
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import (
     GroupIdNotFoundError,
     KafkaError,

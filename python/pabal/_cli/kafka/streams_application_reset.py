@@ -16,7 +16,7 @@ from pabal._cli.kafka.streams_application import is_internal
 from pabal._cli.kafka.tool import ToolParser, add_command_config, connected, leaders_of, tool_parser
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, PabalError
 
 __all__ = ["main"]

@@ -11,7 +11,8 @@ from pabal._cli.kafka.tool import leaders_of
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.results import Message
-from pabal._protocol.descriptions import GroupDescription, TopicPartition
+from pabal._protocol.descriptions import GroupDescription
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["print_members", "print_offsets", "print_state", "print_table", "print_topology"]
 

@@ -24,7 +24,7 @@ from pabal._client.client_config import ADMIN
 from pabal._client.requests import Client
 from pabal._client.requests.sending import UNREACHABLE
 from pabal._host.signals import interrupted_by
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.properties import list_items
 from pabal.errors import PabalError
 lazy from pabal._base.version import version_line

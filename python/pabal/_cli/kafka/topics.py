@@ -14,7 +14,8 @@ from pabal._cli.parser import partition_count, whole
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.topics import NO_ID, EligibleLeaders
-from pabal._protocol.descriptions import PartitionState, Reassignment
+from pabal._protocol.descriptions import Reassignment
+from pabal._protocol.partitions import PartitionState
 from pabal.errors import PabalError, TopicAlreadyExistsError
 
 __all__ = ["main"]

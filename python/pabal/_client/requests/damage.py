@@ -9,7 +9,8 @@ from pabal._client.requests import cluster, replicas, topics
 from pabal._client.requests.client import Client
 from pabal._client.requests.routes import BROKER, of_broker
 from pabal._client.requests.sending import Api, attempts, send
-from pabal._protocol.descriptions import DamagedRange, ReplicaLog, TopicPartition
+from pabal._protocol.descriptions import DamagedRange, ReplicaLog
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["give_up", "logs_of", "ranges"]
 

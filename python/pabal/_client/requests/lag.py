@@ -25,9 +25,8 @@ from pabal._protocol.descriptions import (
     GroupMember,
     GroupPartition,
     SharePartition,
-    TopicDescription,
-    TopicPartition,
 )
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 
 __all__ = ["Lag", "Position", "Unread", "has_any_records", "of_group", "readers_of", "total_lag"]
 

@@ -21,9 +21,8 @@ from pabal._protocol.descriptions import (
     Reassignment,
     ReplicaLog,
     ReplicaSize,
-    TopicDescription,
-    TopicPartition,
 )
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.errors import KafkaError
 
 __all__ = [

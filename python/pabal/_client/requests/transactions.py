@@ -19,12 +19,8 @@ from pabal._client.requests.routes import (
     of_partition,
 )
 from pabal._client.requests.sending import UNREACHABLE, Api, ask, attempts, send
-from pabal._protocol.descriptions import (
-    ProducerState,
-    TopicPartition,
-    TransactionDescription,
-    TransactionListing,
-)
+from pabal._protocol.descriptions import ProducerState, TransactionDescription, TransactionListing
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import KafkaError
 
 __all__ = [

@@ -16,12 +16,8 @@ from pabal._client.requests import Client
 from pabal._client.requests.patience import BRIEF_SECONDS
 from pabal._client.waits import inputs
 from pabal._client.waits.loop import NotYet, Wait, local_cluster
-from pabal._protocol.descriptions import (
-    GroupDescription,
-    GroupListing,
-    GroupPartition,
-    TopicPartition,
-)
+from pabal._protocol.descriptions import GroupDescription, GroupListing, GroupPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "Commits",

@@ -12,7 +12,7 @@ from pabal._console.actions.action import Outcome, action, check_confirmed, on_g
 from pabal._console.page_request import address
 from pabal._console.readings.worker_groups import connectors_of, sink_reading_as
 from pabal._console.source import TIMEOUT, Source
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._admin import Admin, client_of
 lazy from pabal.connect import ConnectorStatus
 lazy from pabal.connect._offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET

@@ -11,7 +11,7 @@ from pabal._client.requests import Client
 from pabal._partitioning.filling import FEW_BARS, Bar, Filling
 from pabal._partitioning.key_sample import KeySample
 from pabal._partitioning.lanes import Lane
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 
 __all__ = ["Loads", "steady_order"]
 

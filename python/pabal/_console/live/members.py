@@ -12,7 +12,7 @@ from pabal._base.plurals import counted
 from pabal._client.consuming.consumer import Consumer
 from pabal._console.live.news import THREAD_NAME, News, spoken
 from pabal._partitioning.key_counts import key_text
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.errors import PabalError
 

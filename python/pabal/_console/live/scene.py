@@ -22,7 +22,7 @@ from pabal._partitioning.filling import Filling
 from pabal._partitioning.lanes import MOST_LANES, NEWEST_OFFSETS, Lane, Replica, is_crowded
 from pabal._partitioning.replica_picture import Brokers
 from pabal._partitioning.topic_picture import assignments
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 
 __all__ = ["GroupState", "Scene", "SceneReader", "TopicGoneError", "last_seen"]
 

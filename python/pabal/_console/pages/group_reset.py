@@ -21,7 +21,7 @@ from pabal._console.readings.rights import Right
 from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading, subject
 from pabal._health.lag import GroupState, Lag
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._reset import parse_place
 
 __all__ = ["reset_form", "reset_page"]

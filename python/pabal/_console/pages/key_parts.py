@@ -17,7 +17,7 @@ from pabal._console.readings.key_statistics import Census, Key, census_of
 from pabal._console.watch import Reading, subject
 from pabal._keys.binary_numbers import KINDS, number_in
 from pabal._partitioning.distribution import HOT
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.tables._search.decoding import decoder_for
 
 __all__ = ["SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]

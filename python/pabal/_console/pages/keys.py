@@ -19,7 +19,7 @@ from pabal._console.pages.topic_parts import footnote, numbers_text, of_topic, r
 from pabal._console.readings.key_sample import MOST_BYTES
 from pabal._console.readings.key_statistics import MOST_KEYS, Census, Key
 from pabal._partitioning.distribution import HOT, is_hot_key
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 
 __all__ = ["ROUTES"]
 

@@ -12,12 +12,8 @@ from pabal._console.markup.elements import Child, Element, tag
 from pabal._console.markup.parts import badge, link, muted
 from pabal._console.page_request import address
 from pabal._health.layout import Layout
-from pabal._protocol.descriptions import (
-    BrokerNode,
-    PartitionState,
-    TopicDescription,
-    TopicPartition,
-)
+from pabal._protocol.descriptions import BrokerNode
+from pabal._protocol.partitions import PartitionState, TopicDescription, TopicPartition
 
 __all__ = ["picture"]
 

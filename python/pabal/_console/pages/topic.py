@@ -28,7 +28,7 @@ from pabal._console.pages.topic_figures import Figures, Measures, rate_text, slo
 from pabal._console.pages.topic_parts import STATES, numbers_text, of_topic, state_of
 from pabal._console.pages.topics import summary_of
 from pabal._console.readings import subjects
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 
 __all__ = ["ROUTES"]
 

@@ -9,7 +9,7 @@ from pabal._console.page_request import Visit
 from pabal._console.pages.topic_parts import missing, reasons
 from pabal._console.readings import subjects
 from pabal._health.offsets import Span
-from pabal._protocol.descriptions import PartitionState, TopicPartition
+from pabal._protocol.partitions import PartitionState, TopicPartition
 
 __all__ = ["Figures", "Measures", "rate_text", "slow_down"]
 

@@ -13,7 +13,7 @@ from pabal._console.readings import subjects
 from pabal._console.watch import Seen
 from pabal._health.finding import named
 from pabal._health.layout import Layout
-from pabal._protocol.descriptions import PartitionState, TopicDescription, TopicPartition
+from pabal._protocol.partitions import PartitionState, TopicDescription, TopicPartition
 
 __all__ = [
     "STATES",

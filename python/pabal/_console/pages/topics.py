@@ -19,7 +19,7 @@ from pabal._console.pages.topic_figures import Measures, rate_text, slow_down
 from pabal._console.pages.topic_parts import STATES, Total, footnote, state_of, total_of
 from pabal._console.readings import subjects
 from pabal._health.layout import Layout
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 
 __all__ = ["ROUTES", "Summary", "summary_of"]
 

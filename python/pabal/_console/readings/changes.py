@@ -12,7 +12,7 @@ from pabal._base.plurals import counted
 from pabal._console.markup.parts import Tone
 from pabal._console.source import Source
 from pabal._health.layout import Layout
-from pabal._protocol.descriptions import PartitionState
+from pabal._protocol.partitions import PartitionState
 
 __all__ = ["Change", "Changes", "differences"]
 

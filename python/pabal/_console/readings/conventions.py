@@ -14,7 +14,7 @@ from pabal._console.source import TIMEOUT, Source
 from pabal._console.watch import EXPECTED, Reading, subject
 from pabal._keys.agreement import Disagreement, Intent, disagreement, given_keys
 from pabal._keys.look import hasty_look
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.admin._admin import client_of
 from pabal.registry._client import RegistryError
 from pabal.registry._schemas.typed_json import SchemaWriter

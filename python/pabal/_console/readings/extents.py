@@ -9,7 +9,7 @@ from pabal._console.source import TIMEOUT
 from pabal._console.watch import Reading
 from pabal._health.layout import monitor
 from pabal._health.offsets import Span, offsets_at
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 
 __all__ = ["Extent", "extent_of"]
 

@@ -10,7 +10,7 @@ from pabal._client import requests
 from pabal._console.source import Source
 from pabal._health.layout import monitor
 from pabal._health.offsets import Offsets, offsets_at
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal._protocol.records import Record
 from pabal.errors import PabalError
 from pabal.tables._search.report import Report

@@ -17,7 +17,7 @@ from pabal._health.layout import Layout, read_layout
 from pabal._health.offsets import Offsets, read_offsets
 from pabal._health.settings import Settings, read_settings
 from pabal._health.transactions import Transactions, read_transactions
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "cluster_time",

@@ -10,7 +10,7 @@ from pabal._health.findings import findings_of
 from pabal._health.layout import Layout
 from pabal._health.replacement.setting_findings import DRY_RUN, USE_A_LINK, of_settings
 from pabal._health.replacement.survey import Survey
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["RELEASES", "obstacles_in", "order_of"]
 

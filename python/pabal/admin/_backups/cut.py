@@ -18,7 +18,7 @@ from pabal._client.requests.groups import OFFSETS_TOPIC
 from pabal._client.requests.transactions import STATE_TOPIC
 from pabal._protocol.data_files.batches import Batch, StoredRecord, batches_in
 from pabal._protocol.data_files.internal_records import DECODERS
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.batch_runs import commits, is_marker
 from pabal.admin._backups.groups import Progress, read_progress
 from pabal.admin._backups.log_copies import LogCopies

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from pabal._client.requests.groups import OFFSETS_TOPIC
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.manifest import Manifest, object_name
 from pabal.admin._backups.reports import names_of
 from pabal.admin._backups.repository import Repository

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pabal._protocol.data_files.batches import batch_in
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.batch_runs import Run
 from pabal.admin._backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.admin._backups.reports import names_of

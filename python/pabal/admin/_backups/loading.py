@@ -14,7 +14,7 @@ from pabal._client.requests.results import Message
 from pabal._client.requests.routes import LEADER, by_topic, of_partition
 from pabal._client.requests.sending import Api, ask
 from pabal._protocol.data_files.batches import Batch, batch_in, batches_in
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.batch_runs import Run, abort_marker, batches_from, head_of
 from pabal.admin._backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.admin._backups.reports import BackupError, names_of, report_of

@@ -11,7 +11,7 @@ from functools import partial
 from pabal import _core
 from pabal._base.display import progress_line, size_text
 from pabal._base.real_time import monotonic
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.batch_runs import Run
 from pabal.admin._backups.manifest import Chunk, Manifest, object_name
 from pabal.admin._backups.merging import CHUNK_BYTES, chunks_to_merge

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, get_args, get_origin
 
 from pabal import _core
 from pabal._base.arguments import INT64, topic_name
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import InvalidTopicError
 
 FORMAT = 1

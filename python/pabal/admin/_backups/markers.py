@@ -16,7 +16,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from pabal._base.arguments import INT64
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 _Offsets = Mapping[TopicPartition, int]
 Writer = tuple[int, TopicPartition]  # A producer id, and a partition that it writes.

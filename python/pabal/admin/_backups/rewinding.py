@@ -8,7 +8,7 @@ from itertools import dropwhile
 from typing import NamedTuple
 
 from pabal._protocol.data_files.batches import Batch, batches_in
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.batch_runs import batches_from, commits, is_marker
 from pabal.admin._backups.joining import join
 from pabal.admin._backups.manifest import Manifest, Position, SavedLog, SavedTopic, object_name

@@ -15,7 +15,8 @@ from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.configs import RESTORE_LINK
 from pabal._client.requests.results import time_of
-from pabal._protocol.descriptions import ConfigEntry, TopicPartition
+from pabal._protocol.descriptions import ConfigEntry
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.cut import Cut, take_cut
 from pabal.admin._backups.fallback import fill_in
 from pabal.admin._backups.groups import Progress

@@ -15,7 +15,7 @@ from pabal._client.requests.counting import FETCH, Mark, fetched_parts
 from pabal._client.requests.results import Message, Results
 from pabal._client.requests.routes import of_partition
 from pabal._client.requests.sending import ask
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal.admin._backups.batch_runs import Run
 from pabal.admin._backups.reports import BackupError, names_of
 from pabal.admin._backups.selection import Selection

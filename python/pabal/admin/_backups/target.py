@@ -14,7 +14,7 @@ from pabal._client.requests import Client, configs, group_offsets, transactions
 from pabal._client.requests.configs import RESTORE_LINK
 from pabal._client.requests.kafka_nodes import why_mixed_given
 from pabal._client.requests.results import Message
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._backups.manifest import Manifest, Position, SavedGroup, SavedTopic
 from pabal.admin._backups.reports import BackupError, names_of
 lazy from pabal._client.requests import security

@@ -15,7 +15,8 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, backoff, is_true_by, monotonic
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import Reassignment, TopicPartition
+from pabal._protocol.descriptions import Reassignment
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._balancing.state import await_brokers, replica_sizes
 from pabal.admin._balancing.throttles import Throttles
 

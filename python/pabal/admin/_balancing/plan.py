@@ -16,7 +16,8 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
+from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
 from pabal.admin._balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.admin._balancing.planner import plan_replicas
 from pabal.admin._balancing.scope import Factors, Scope, Topics
@@ -31,9 +32,8 @@ from pabal.admin._balancing.throttles import Throttles
 from pabal.errors import PabalError
 lazy from pabal.admin._admin import Admin, client_of
 
-__all__ = ["DEFAULT_THROTTLE", "Load", "Plan", "cancel_moves", "plan_balance"]
+__all__ = ["Load", "Plan", "cancel_moves", "plan_balance"]
 
-DEFAULT_THROTTLE = 50_000_000
 _MOVES_SHOWN = 20
 _MOST_REPLICAS = 32_767
 _NOTICEABLE_BYTES = 1 << 20  # Less is copied before a producer has tried again.

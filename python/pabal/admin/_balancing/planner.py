@@ -13,7 +13,7 @@ from itertools import permutations
 from typing import NamedTuple
 
 from pabal._base.plurals import counted
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._balancing.equalizing import Evening
 from pabal.admin._balancing.placement import Placement, Tally
 from pabal.admin._balancing.shortfalls import notes_of, some, warnings_of

@@ -10,7 +10,8 @@ from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.sending import UNREACHABLE
-from pabal._protocol.descriptions import LogDir, TopicPartition
+from pabal._protocol.descriptions import LogDir
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "BrokerState",

@@ -14,7 +14,8 @@ from pabal import errors
 from pabal._base.arguments import INT32
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import Reassignment, TopicPartition
+from pabal._protocol.descriptions import Reassignment
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = ["LISTS", "RATES", "Throttles"]
 

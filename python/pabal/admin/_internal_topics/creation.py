@@ -15,7 +15,8 @@ from pabal import errors
 from pabal._base.real_time import retry
 from pabal._client import requests
 from pabal._client.requests.topic_policy import REPLICAS, create_replicated
-from pabal._protocol.descriptions import BrokerNode, TopicDescription
+from pabal._protocol.descriptions import BrokerNode
+from pabal._protocol.partitions import TopicDescription
 from pabal.admin._admin import client_of
 from pabal.admin._internal_topics.clients import Clients
 

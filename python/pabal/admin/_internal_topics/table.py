@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pabal import errors
 from pabal._base.real_time import monotonic, retry, time_until
 from pabal._client.consuming.consumer import watch_truncations
-from pabal._protocol.descriptions import TopicDescription, TopicPartition
+from pabal._protocol.partitions import TopicDescription, TopicPartition
 from pabal._protocol.records import Record
 from pabal.admin._internal_topics import creation
 from pabal.admin._internal_topics.clients import Clients

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pabal._base.real_time import monotonic, since_1970
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links.session import Session
 from pabal.errors import BrokerNotAvailableError, RetriableError
 

@@ -24,7 +24,7 @@ from pabal._base.arguments import LOG_END
 from pabal._client import requests
 from pabal._client.requests import Client
 from pabal._client.requests.group_offsets import GroupOffset, GroupOffsets
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError
 lazy from pabal._client.consuming.consumer import Consumer
 

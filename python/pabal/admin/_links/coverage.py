@@ -10,7 +10,7 @@ from pabal import _core
 from pabal._base.plurals import counted
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links import memos
 from pabal.admin._links.access import AccessComparison
 from pabal.admin._links.broker_status import COPY_STATES, MOVED_STATES, Finding, Survey, name_of

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pabal import _core
 from pabal._base.real_time import since_1970
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links import memos
 from pabal.admin._links.broker_status import (
     STATE,

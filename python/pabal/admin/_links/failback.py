@@ -11,7 +11,7 @@ from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import since_1970
 from pabal._client import requests
 from pabal._client.requests.kafka_nodes import why_mixed
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.admin._links import memos
 from pabal.admin._links.access import inherited

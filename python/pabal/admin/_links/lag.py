@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from pabal._base.display import progress_line
 from pabal._base.real_time import attempts, monotonic
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links.broker_status import COPY_STATES, Entry, Survey, date_of, name_of, survey
 from pabal.admin._links.reports import Lag, PartitionLag
 from pabal.admin._links.session import LinkError, Session, listed

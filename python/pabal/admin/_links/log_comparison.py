@@ -9,7 +9,7 @@ from hashlib import blake2b
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.plurals import counted
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.admin._links.session import Session
 from pabal.admin._links.truncation import Cut, read

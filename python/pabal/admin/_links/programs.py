@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record
 from pabal.admin._links.broker_status import name_of
 from pabal.admin._links.commit_log import (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links.broker_status import name_of
 from pabal.admin._links.commit_log import CHECKPOINT, SUFFIX
 from pabal.admin._links.session import Session, listed

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pabal._base.display import html_table, printable, size_text, text_table
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 
 __all__ = [
     "AbortedTransaction",

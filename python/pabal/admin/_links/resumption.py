@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links import memos
 from pabal.admin._links.broker_status import Survey, await_state, name_of, survey
 from pabal.admin._links.creation import is_wanted

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
 from pabal._protocol.data_files.batches import Batch
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links.broker_status import name_of
 from pabal.admin._links.session import Session
 from pabal.errors import OffsetOutOfRangeError, RetriableError

@@ -16,7 +16,7 @@ from pabal._base.real_time import monotonic
 from pabal._client import requests
 from pabal._host.durability import sync_file, sync_folder
 from pabal._host.private import make_private_folder
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.records import Record, json_of_record
 from pabal.admin._links.broker_status import Survey, name_of, survey
 from pabal.admin._links.reports import LostRecords

@@ -11,7 +11,8 @@ from pabal._base.display import progress_line
 from pabal._base.real_time import monotonic
 from pabal._client import requests
 from pabal._client.requests.offsets import Span
-from pabal._protocol.descriptions import ConfigEntry, TopicPartition
+from pabal._protocol.descriptions import ConfigEntry
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._links.broker_status import (
     COPY_STATES,
     Survey,

@@ -14,7 +14,8 @@ from pabal._base.arguments import INT32, GroupName, TopicName, named, text, topi
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import attempts, is_true_by, monotonic, time_until
 from pabal._client import requests
-from pabal._protocol.descriptions import GroupDescription, PartitionState, TopicPartition
+from pabal._protocol.descriptions import GroupDescription
+from pabal._protocol.partitions import PartitionState, TopicPartition
 from pabal.cluster._faults import on_network
 from pabal.cluster._faults.background import Background
 from pabal.cluster._faults.fault import Fault, call_text

@@ -9,7 +9,7 @@ from pabal import _core
 from pabal._base.arguments import LOG_END
 from pabal._base.real_time import since_1970
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.cluster._events import GroupEvent
 from pabal.cluster._faults.target import FaultTarget
 from pabal.cluster._traffic.figures import Measurement, Place

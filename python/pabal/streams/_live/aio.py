@@ -15,7 +15,7 @@ from pabal._base.arguments import Connected
 from pabal._base.duration import Duration
 from pabal._client.loop_driver import in_thread
 from pabal._host.daemon_threads import DaemonThreads, in_daemon_thread
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.streams._drops import Drops
 from pabal.streams._live.running import ENDED, STOP_SECONDS, Running
 from pabal.streams._queries import Row, TableView

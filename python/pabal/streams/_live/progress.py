@@ -7,7 +7,7 @@ from functools import partial
 
 from pabal import _core
 from pabal._base.real_time import attempts, monotonic
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.streams._live.clients import Clients
 from pabal.streams._reports import Report, active_tasks
 

@@ -21,7 +21,7 @@ from pabal._base.display import progress_line
 from pabal._base.notices import log_once
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic, since_1970
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.streams._building.changes import IncompatibleProgramError, require_compatible
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.edits import Branch, Defined, Edit

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pabal import _core
 from pabal._client.consuming.consumer import read_visible
 from pabal._client.producing.partitioners import partition_for
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.errors import PabalError
 from pabal.streams._live.clients import Clients
 

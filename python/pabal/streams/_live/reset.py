@@ -11,7 +11,7 @@ from pathlib import Path
 from pabal import _core, errors
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._internal_topics import creation
 from pabal.streams._live.clients import Clients
 from pabal.streams._live.program_topic import (

@@ -26,7 +26,7 @@ from pabal._host import ending, greenlets
 from pabal._host.private import make_private_folder
 from pabal._http.monitoring import monitoring_server
 from pabal._http.server import HttpServer, lacks_login
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.streams._building.changes import StateChange, as_recomputed, require_compatible
 from pabal.streams._building.upstream import sources_named
 from pabal.streams._drops import Drops

@@ -9,7 +9,7 @@ from pabal import _core
 from pabal._base.arguments import LOG_START
 from pabal._base.real_time import since_1970
 from pabal._client import requests
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._admin import client_of
 from pabal.admin._internal_topics import creation
 from pabal.errors import TopicAuthorizationFailedError

@@ -21,7 +21,7 @@ from pabal._client.consuming.consumer import Consumer, poll_list, poller_of, wat
 from pabal._client.requests import Client
 from pabal._client.waits.groups import Commits
 from pabal._client.waits.loop import NotYet, Wait, WaitTimeoutError
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal._protocol.positions import Bound, bound, offsets_at
 from pabal._protocol.records import Record
 from pabal.admin._group import Group, final_commits_of

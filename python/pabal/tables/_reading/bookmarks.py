@@ -8,7 +8,7 @@ from typing import Any, Self
 
 from pabal._base.arguments import INT32, text, whole
 from pabal._client.requests import Client, group_offsets, topics
-from pabal._protocol.descriptions import TopicPartition
+from pabal._protocol.partitions import TopicPartition
 from pabal.admin._group import block_of
 from pabal.tables._options import Filter, ReadOptions, is_of_polars
 

@@ -3,7 +3,7 @@
 from pabal._client.serializing.key_bytes import key_bytes
 from pabal._client.settings import PartitionerName
 from pabal._keys.placement import Place, explain
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal._protocol.records import Record
 from pabal.tables._reading.decoding import Original
 from pabal.tables._row import Row

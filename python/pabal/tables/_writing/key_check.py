@@ -7,7 +7,7 @@ from pabal._client.settings import PartitionerName
 from pabal._keys.agreement import EXAMPLE_COUNT, Disagreement, Intent, disagreement
 from pabal._keys.look import Look
 from pabal._keys.placement import HASHES
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.tables._writing.chunks import Chunk, Recipe
 
 _AHEAD_COUNT = 1000

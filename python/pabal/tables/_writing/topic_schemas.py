@@ -25,7 +25,7 @@ lazy from pabal.registry._schemas.typed_json import SchemaWriter
 
 __all__ = ["Registry", "TopicSchemas"]
 
-Registry = str | RegistryClient
+type Registry = str | RegistryClient
 
 _LOOK_UP_SECONDS = 2.0
 

@@ -13,7 +13,7 @@ from pabal._client.read_only import check_may_change
 from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Format, Serializer
 from pabal._keys.look import hasty_look
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.tables._options import FileOptions
 from pabal.tables._reading.scan import Scan
 from pabal.tables._topic_config import TopicConfig

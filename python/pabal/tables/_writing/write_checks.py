@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any
 
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal.tables._search.schema_use import names_a_schema
 from pabal.tables._writing.chunks import Chunk, Recipe, refusal
 from pabal.tables._writing.record_times import TimeCheck

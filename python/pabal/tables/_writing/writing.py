@@ -14,7 +14,7 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._client.serializing.frame_values import column_items
 from pabal._client.settings import Partitioner
-from pabal._protocol.descriptions import TopicDescription
+from pabal._protocol.partitions import TopicDescription
 from pabal._rows.column_types import NULL
 from pabal._rows.frames import library_of
 from pabal._rows.layout import KEY, KEY_COLUMNS, Layout
