@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 import re
 import shutil
 import sys
@@ -10,12 +9,13 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TextIO
+lazy import html
 
 lazy import wcwidth
 lazy from tqdm import tqdm
 
-from pabal._base.libraries import library
 from pabal._base.real_time import monotonic
+lazy from pabal._base.libraries import library
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

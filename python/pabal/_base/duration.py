@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from datetime import timedelta
 
-from pabal._base.arguments import InvalidTextError
+lazy from pabal._base.arguments import InvalidTextError
 
 Duration = timedelta | float | str
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
-from pabal._base.authors import Authors
+lazy from pabal._base.authors import Authors
 
 #: The client id of handles such as `pabal.Topic`, with which a test prepares and inspects a
 #: cluster. Brokers neither log the requests of this client nor apply faults to them.

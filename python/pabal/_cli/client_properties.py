@@ -9,7 +9,7 @@ from typing import Any
 from pabal._base.guesses import nearest
 from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal._client.settings import Setting
-from pabal._protocol.properties import read_properties
+lazy from pabal._protocol.properties import read_properties
 
 __all__ = ["client_settings", "properties_of", "settings_of"]
 

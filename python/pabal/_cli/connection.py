@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
-from pabal._base.arguments import INT32, address_text
 from pabal._base.real_time import attempts, monotonic
 from pabal._cli.parser import DEFAULT_ADDRESS, did_you_mean, settings_in
 from pabal._client import requests
@@ -22,6 +21,7 @@ from pabal.errors import (
     PabalError,
     UnknownTopicOrPartitionError,
 )
+lazy from pabal._base.arguments import INT32, address_text
 lazy from pabal._cli.client_properties import client_settings, properties_of, settings_of
 lazy from pabal._client.client_config import ADMIN, SECURITY
 lazy from pabal._client.client_security import with_defaults

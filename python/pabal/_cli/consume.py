@@ -24,11 +24,11 @@ from pabal._cli.text_serializers import (
 from pabal._client.consuming.consumer import Consumer, poll_list, poller_of
 from pabal._core import RecordList
 from pabal._protocol.positions import bounds, times_between
-from pabal._protocol.records import Record
 from pabal.admin._reset import Shift, parse_place
 from pabal.errors import PabalError
-from pabal._rows.registry_formats import Decoder
 from pabal.tables._search.filtering import Sieve
+lazy from pabal._protocol.records import Record
+lazy from pabal._rows.registry_formats import Decoder
 
 __all__ = ["add_options"]
 

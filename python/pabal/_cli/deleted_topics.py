@@ -5,12 +5,12 @@ from __future__ import annotations
 import warnings
 from argparse import Namespace
 
-from pabal._base.display import size_text
 from pabal._base.plurals import counted
 from pabal._cli.connection import connected
 from pabal._cli.parser import CommandParser
-from pabal._cli.terminal import print_json, print_table
 from pabal._client import requests
+lazy from pabal._base.display import size_text
+lazy from pabal._cli.terminal import print_json, print_table
 
 __all__ = ["add_undelete_command", "list_deleted"]
 

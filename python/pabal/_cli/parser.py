@@ -10,11 +10,11 @@ from itertools import pairwise
 from typing import Any, NoReturn
 
 from pabal._base.duration import duration_in
-from pabal._base.guesses import did_you_mean
-from pabal._base.habits import COMMANDS, OPTIONS
 from pabal._base.notices import warn
-from pabal._base.sizes import bytes_in
-from pabal._cli.examples import EXAMPLES
+lazy from pabal._base.guesses import did_you_mean
+lazy from pabal._base.habits import COMMANDS, OPTIONS
+lazy from pabal._base.sizes import bytes_in
+lazy from pabal._cli.examples import EXAMPLES
 lazy from pabal.errors import PabalError
 
 __all__ = [

@@ -20,7 +20,6 @@ from pabal._cli.connection import connected, security_settings, servers_of, user
 from pabal._cli.line_sender import Lines, LineSender, runs_of
 from pabal._cli.parser import CommandParser, partition
 from pabal._cli.producers import add_producer_options, open_producer
-from pabal._cli.terminal import print_json
 from pabal._cli.text_serializers import (
     add_registry_option,
     add_serializer_options,
@@ -30,16 +29,17 @@ from pabal._cli.text_serializers import (
 from pabal._client.producing.producer import Producer, core_of
 from pabal._client.requests import Client
 from pabal._client.serializing.serializers import Serializer, serialized
-from pabal._rows.json_values import from_json
 from pabal._rows.registry_formats import PARTS
 from pabal.errors import KafkaError, PabalError
 from pabal.tables._files.json_documents import opens_document
 from pabal.tables._files.text_lines import READ_ERRORS, LineReader, check_encoding, unpacked
 lazy from pabal._cli.produced_keys import ProducedKeys
 lazy from pabal._cli.records import record_of
+lazy from pabal._cli.terminal import print_json
 lazy from pabal._keys.fields import column_of
 lazy from pabal._rows import changes
 lazy from pabal._rows.column_types import type_named
+lazy from pabal._rows.json_values import from_json
 lazy from pabal.tables import TopicConfig
 lazy from pabal.tables._files.csv_blocks import read_csv
 lazy from pabal.tables._files.csv_rows import CsvFormat

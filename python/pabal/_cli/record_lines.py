@@ -9,8 +9,8 @@ from functools import partial
 from string import Formatter
 
 from pabal import _core
-from pabal._protocol.records import Record, json_of_bytes, json_of_record
 from pabal.errors import PabalError
+lazy from pabal._protocol.records import Record, json_of_bytes, json_of_record
 
 __all__ = ["Shown", "formatter"]
 

@@ -10,10 +10,10 @@ from typing import Literal, get_args
 from uuid import UUID
 
 from pabal._cli.parser import CommandParser
-from pabal._client.serializing.serializers import FORMATS, Format, Serializer
-from pabal._keys.binary_numbers import number_in
-from pabal._protocol.records import Record
 from pabal.errors import PabalError
+lazy from pabal._client.serializing.serializers import FORMATS, Format, Serializer
+lazy from pabal._keys.binary_numbers import number_in
+lazy from pabal._protocol.records import Record
 lazy from pabal._rows.registry_formats import Decoder
 
 __all__ = [

@@ -6,7 +6,6 @@ from argparse import Namespace
 from typing import Any
 
 from pabal._base.plurals import counted
-from pabal._cli.configs import with_nearest_setting
 from pabal._cli.connection import (
     connected,
     nearest_topic,
@@ -16,19 +15,20 @@ from pabal._cli.connection import (
 )
 from pabal._cli.deleted_topics import add_undelete_command, list_deleted
 from pabal._cli.parser import CommandParser, partition_count, replication_factor, settings_in
-from pabal._cli.terminal import coloured, print_descriptions, print_json, print_table
 from pabal._cli.text_serializers import add_registry_option, registry_of
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.partitions import TopicPartition
-from pabal._protocol.properties import property_texts, with_retention
 from pabal.errors import (
     InvalidConfigError,
     LeaderNotAvailableError,
     TopicAlreadyExistsError,
 )
+lazy from pabal._cli.configs import with_nearest_setting
+lazy from pabal._cli.terminal import coloured, print_descriptions, print_json, print_table
 lazy from pabal._partitioning.backlogs import TO_THE_END
 lazy from pabal._partitioning.examination import LIMIT, examination_of
+lazy from pabal._protocol.partitions import TopicPartition
+lazy from pabal._protocol.properties import property_texts, with_retention
 lazy from pabal.tables._clearing import clear
 lazy from pabal.tables._reading.scan import Scan
 

@@ -15,11 +15,11 @@ from typing import Any
 
 from pabal import _core
 from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
-from pabal._client.read_only import refusal
-from pabal._protocol.java_options import JAAS_FILE, java_option
-from pabal._protocol.properties import property_text, read_properties
 from pabal.errors import InvalidConfigError
 lazy from pabal._client.client_tokens import TokenRefresh, token_of_provider
+lazy from pabal._client.read_only import refusal
+lazy from pabal._protocol.java_options import JAAS_FILE, java_option
+lazy from pabal._protocol.properties import property_text, read_properties
 
 __all__ = ["ClientSecurity", "broker_settings", "logs_in", "uses_kerberos", "with_defaults"]
 

@@ -6,11 +6,11 @@ from contextlib import suppress
 
 from pabal import _core
 from pabal._base.arguments import LOG_START
-from pabal._client.consuming.offset_commits import OffsetCommits
-from pabal._client.consuming.read_positions import handed_out
-from pabal._client.consuming.subscription import Subscription
-from pabal._client.steps import Steps, answer
 from pabal._client.topic_changes import Deleted, Grown, TopicChange, Truncated
+lazy from pabal._client.consuming.offset_commits import OffsetCommits
+lazy from pabal._client.consuming.read_positions import handed_out
+lazy from pabal._client.consuming.subscription import Subscription
+lazy from pabal._client.steps import Steps, answer
 
 __all__ = ["ConsumerFollower", "ProducerFollower"]
 

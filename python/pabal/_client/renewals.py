@@ -16,9 +16,9 @@ from typing import NamedTuple
 from pabal import _core, errors
 from pabal._base.local_clusters import clock_advances
 from pabal._base.real_time import is_true_by, monotonic, time_until
-from pabal._client.consuming.offset_lookups import Partition
-from pabal._client.steps import LONGEST_WAIT, Steps
 from pabal._host import ending
+lazy from pabal._client.consuming.offset_lookups import Partition
+lazy from pabal._client.steps import LONGEST_WAIT, Steps
 
 __all__ = ["Renewals"]
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal import _core
 from pabal._base.arguments import GroupName, flag, items, named
-from pabal._base.libraries import library
-from pabal._client.running.results import await_result, wait_for_result
-from pabal._client.running.work import is_async
+lazy from pabal._base.libraries import library
 lazy from pabal._base.version import __version__
+lazy from pabal._client.running.results import await_result, wait_for_result
+lazy from pabal._client.running.work import is_async
 lazy from pabal._core import DeliveryFuture
 
 if TYPE_CHECKING:

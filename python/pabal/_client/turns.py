@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
-from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, NamedTuple
+lazy from concurrent.futures import Future
 
 __all__ = ["RunWorker", "TransactionBusyError", "Turns", "run_worker"]
 

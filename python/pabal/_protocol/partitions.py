@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pabal._base.display import html_table
 from pabal._base.guesses import guiding
+lazy from pabal._base.display import html_table
 
 __all__ = ["OffsetAndMetadata", "PartitionState", "TopicDescription", "TopicPartition"]
 

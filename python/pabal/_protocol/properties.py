@@ -10,8 +10,8 @@ from pathlib import Path
 from pabal import _core
 from pabal._base.arguments import flag, mapping_of, text
 from pabal._base.duration import Duration, duration_in, seconds
-from pabal._base.sizes import bytes_in
 from pabal.errors import InvalidConfigError
+lazy from pabal._base.sizes import bytes_in
 
 __all__ = [
     "CONFIG_RESOURCES",

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from pabal._base.arguments import MAX_STRING_BYTES
 from pabal._base.guesses import did_you_mean
 from pabal._base.plurals import counted
-from pabal._protocol.ids import id_bytes, id_text
 from pabal._protocol.record_layouts import Field, Layout
+lazy from pabal._protocol.ids import id_bytes, id_text
 
 __all__ = ["Cursor", "Malformed", "decode", "encode", "encode_pieces"]
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import base64
 import copyreg
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
+lazy import base64
 lazy from datetime import datetime, timezone
 
 from pabal._base.arguments import INT32, INT64, text, whole

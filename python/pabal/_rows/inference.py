@@ -6,9 +6,9 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import date, datetime, time, timedelta
-from decimal import Decimal
 from functools import reduce
 from typing import Any
+lazy from decimal import Decimal
 
 from pabal._rows.column_types import (
     BOOLEAN,

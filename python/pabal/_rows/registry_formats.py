@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from functools import cached_property, lru_cache
 from typing import Any, Literal, NamedTuple, Protocol
 
-from pabal._base.libraries import library
-from pabal._rows.json_values import from_json, to_json
-from pabal._rows.protobuf_types import message_fields, message_reader
+lazy from pabal._base.libraries import library
 lazy from pabal._core import AvroObjects, ProtobufReader
+lazy from pabal._rows.json_values import from_json, to_json
+lazy from pabal._rows.protobuf_types import message_fields, message_reader
 lazy from pabal.registry._client import RegistryClient, RegistryError, RegistryUnavailableError
 lazy from pabal.registry._schemas.serializers import AvroExtension, ProtobufDeserializer, indexes_of
 

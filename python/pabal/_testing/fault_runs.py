@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pabal._base.local_clusters import open_clusters, start_watchers
 from pabal._base.real_time import monotonic, since_1970
 from pabal._testing import pytest_internals
 from pabal._testing.fault_errors import Evidence, evidence_of
 from pabal._testing.fault_leftovers import Leftovers
-from pabal._testing.interruption import interrupting
+lazy from pabal._base.local_clusters import open_clusters, start_watchers
 lazy from pabal._client import requests as _requests
 lazy from pabal._client.waits.groups import is_behind
+lazy from pabal._testing.interruption import interrupting
 lazy from pabal.cluster._faults.application import supervisor_of
 lazy from pabal.cluster._faults.fault import Fault
 lazy from pabal.cluster._faults.observation import Observation

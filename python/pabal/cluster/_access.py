@@ -6,20 +6,20 @@ While the network is cut, brokers are waited for at most three seconds.
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TypedDict
+lazy import secrets
 
 from pabal._base.arguments import GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import since_1970
-from pabal.cluster._certificates import NEVER
 from pabal.cluster._security import OWN_USER
-from pabal.cluster._waiting import wait_for_brokers
 lazy from pabal._protocol.acls import Acl, rules
 lazy from pabal.admin._admin import Admin
 lazy from pabal.cluster._backend import Backend
+lazy from pabal.cluster._certificates import NEVER
 lazy from pabal.cluster._local_backend import LocalBackend
+lazy from pabal.cluster._waiting import wait_for_brokers
 
 _ITERATIONS = 4096  # The fewest that SCRAM allows.
 _MOST_ITERATIONS = 16_384

@@ -12,15 +12,15 @@ from typing import Any, Protocol
 lazy from pathlib import Path
 
 from pabal._base.real_time import monotonic, since_1970
-from pabal._client import requests
 from pabal._host import watchdog
 from pabal._host.private import write_private
-from pabal.admin._balancing.plan import Plan
-from pabal.cluster._client_settings import Library, java_properties_text
 lazy from pabal._base.arguments import BrokerHandle, BrokerId
+lazy from pabal._client import requests
 lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._balancing.plan import Plan
 lazy from pabal.admin._balancing.scope import Factors, Topics
 lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster._client_settings import Library, java_properties_text
 lazy from pabal.registry import Registry
 lazy from pabal.registry._client import RegistryClient
 

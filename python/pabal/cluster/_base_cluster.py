@@ -22,18 +22,12 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._base.real_time import monotonic
-from pabal._client import requests
 from pabal._protocol.properties import topic_properties
 from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
-from pabal.admin._balancing.plan import Plan
-from pabal.admin._balancing.scope import Factors, Topics
-from pabal.admin._group import Group, group_of
 from pabal.cluster import _access
 from pabal.cluster._access import Resources
 from pabal.cluster._backend import Backend
-from pabal.cluster._client_settings import Library
-from pabal.cluster._topic import Topic, topic_of
-from pabal.cluster._waiting import wait_until, wait_until_in_sync
+lazy from pabal._client import requests
 lazy from pabal._client.consuming.consumer import Consumer
 lazy from pabal._client.producing.producer import Producer
 lazy from pabal._client.settings import (
@@ -46,10 +40,16 @@ lazy from pabal._console import Console
 lazy from pabal._protocol.acls import Acl
 lazy from pabal._queues import Queue
 lazy from pabal.admin._admin import Admin
+lazy from pabal.admin._balancing.plan import Plan
+lazy from pabal.admin._balancing.scope import Factors, Topics
+lazy from pabal.admin._group import Group, group_of
 lazy from pabal.admin._links.creation import Patterns
 lazy from pabal.admin._links.link import Link, create_link, list_links
 lazy from pabal.cluster._aio import AsyncioClients
+lazy from pabal.cluster._client_settings import Library
 lazy from pabal.cluster._linking import site_of, source_site
+lazy from pabal.cluster._topic import Topic, topic_of
+lazy from pabal.cluster._waiting import wait_until, wait_until_in_sync
 lazy from pabal.connect._worker import Worker
 lazy from pabal.registry import Registry
 lazy from pabal.streams import Streams

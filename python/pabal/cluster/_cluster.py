@@ -19,28 +19,35 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._host import reruns
 from pabal.admin._balancing.defaults import DEFAULT_THROTTLE
-from pabal.cluster import _access, _resizing
+from pabal.cluster import _access
 from pabal.cluster._base_cluster import BaseCluster, deadline_of
 from pabal.cluster._broker import Broker, Isolation, start_brokers
 from pabal.cluster._clock import Clock
-from pabal.cluster._connected_cluster import ConnectedCluster
-from pabal.cluster._faults import Fault, on_coordinators, on_disks, on_network, on_requests
-from pabal.cluster._faults.catalog import ErrorChoice
-from pabal.cluster._faults.on_requests import Selection
-from pabal.cluster._faults.requests import Requests, select_requests
+from pabal.cluster._faults import Fault
 from pabal.cluster._layout import Ports
 from pabal.cluster._local_backend import LocalBackend
-from pabal.cluster._overview import overview_html
-from pabal.cluster._racks import Rack, rack_name
 from pabal.cluster._security import Security
-from pabal.cluster.timeline import Timeline
 lazy from pabal._client.settings import SecuritySettings
 lazy from pabal._console import Console
 lazy from pabal.admin._backups import Backups
+lazy from pabal.cluster import _resizing
 lazy from pabal.cluster._applications import start_application
-lazy from pabal.cluster._faults import Application
+lazy from pabal.cluster._connected_cluster import ConnectedCluster
+lazy from pabal.cluster._faults import (
+    Application,
+    on_coordinators,
+    on_disks,
+    on_network,
+    on_requests,
+)
+lazy from pabal.cluster._faults.catalog import ErrorChoice
 lazy from pabal.cluster._faults.launching import Runnable
+lazy from pabal.cluster._faults.on_requests import Selection
+lazy from pabal.cluster._faults.requests import Requests, select_requests
+lazy from pabal.cluster._overview import overview_html
+lazy from pabal.cluster._racks import Rack, rack_name
 lazy from pabal.cluster._restored import open_restored
+lazy from pabal.cluster.timeline import Timeline
 lazy from pabal.registry._client import RegistryClient
 
 __all__ = ["Cluster", "parts_of"]

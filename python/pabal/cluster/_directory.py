@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import json
 import os
-import uuid
 from contextlib import suppress
 from pathlib import Path
+lazy import uuid
 
 from pabal._host import watchdog
 from pabal._host.private import make_private_folder
-from pabal._protocol.ids import id_text
 from pabal._protocol.properties import list_items, read_properties
 from pabal.errors import PabalError
 lazy from pabal._protocol.data_files.batches import CorruptFileError, read_batches
+lazy from pabal._protocol.ids import id_text
 
 __all__ = ["ClusterDirectory", "check_parent_of_logs", "new_cluster_id"]
 

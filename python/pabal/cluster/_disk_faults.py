@@ -8,14 +8,14 @@ from contextlib import suppress
 from pathlib import Path
 
 from pabal._base.real_time import time_until
-from pabal._client import requests
-from pabal._client.requests import Client
-from pabal._protocol.partitions import TopicPartition
 from pabal.cluster._broker import Broker
 from pabal.cluster._quorum import MetadataQuorum
-from pabal.cluster._waiting import wait_until
 from pabal.errors import KafkaError
+lazy from pabal._client import requests
+lazy from pabal._client.requests import Client
 lazy from pabal._protocol.data_files.batches import CorruptFileError, read_batches
+lazy from pabal._protocol.partitions import TopicPartition
+lazy from pabal.cluster._waiting import wait_until
 
 __all__ = ["DiskFaults"]
 

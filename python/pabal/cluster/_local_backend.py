@@ -14,9 +14,6 @@ from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
 from pabal._base.authors import Authors
 from pabal._base.local_clusters import dead_addresses, open_clusters, start_watchers
 from pabal._base.real_time import time_until
-from pabal._client import requests
-from pabal._client.requests import Client
-from pabal._client.requests.patience import with_frozen_last
 from pabal._host import ending, watchdog
 from pabal._host.crashes import report_crashes
 from pabal._host.script_imports import call_after_import, is_importing_script
@@ -31,25 +28,28 @@ from pabal.cluster._defaults import default_properties, keeping_properties, oper
 from pabal.cluster._descriptors import warn_of_few_descriptors
 from pabal.cluster._directory import ClusterDirectory, check_parent_of_logs, new_cluster_id
 from pabal.cluster._disk_faults import DiskFaults
-from pabal.cluster._faults.fault import Fault
 from pabal.cluster._faults.table import FaultTable, nameless_file
-from pabal.cluster._faults.target import known_broker
-from pabal.cluster._fetch_counters import FetchCounters
-from pabal.cluster._keyring import Keyring
 from pabal.cluster._layout import Layout, Ports, without_places
 from pabal.cluster._limits import Limits
 from pabal.cluster._logins import Logins
 from pabal.cluster._network import BrokerNetwork
 from pabal.cluster._process import ServerProcess
 from pabal.cluster._quorum import MetadataQuorum
-from pabal.cluster._racks import rack_names
 from pabal.cluster._security import Security
-from pabal.cluster._waiting import wait_for_brokers, wait_for_topic, wait_until
-from pabal.cluster.timeline import Timeline
+lazy from pabal._client import requests
+lazy from pabal._client.requests import Client
+lazy from pabal._client.requests.patience import with_frozen_last
 lazy from pabal.admin._admin import Admin
 lazy from pabal.admin._balancing.plan import Plan
 lazy from pabal.admin._balancing.scope import Factors, Topics
 lazy from pabal.cluster._client_settings import Library
+lazy from pabal.cluster._faults.fault import Fault
+lazy from pabal.cluster._faults.target import known_broker
+lazy from pabal.cluster._fetch_counters import FetchCounters
+lazy from pabal.cluster._keyring import Keyring
+lazy from pabal.cluster._racks import rack_names
+lazy from pabal.cluster._waiting import wait_for_brokers, wait_for_topic, wait_until
+lazy from pabal.cluster.timeline import Timeline
 
 __all__ = ["LocalBackend"]
 

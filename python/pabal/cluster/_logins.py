@@ -6,12 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from pabal._base.arguments import text
-from pabal.cluster._client_settings import Library, Login, settings_for
 from pabal.cluster._layout import protocol_of
 from pabal.cluster._security import OWN_USER
 lazy from pabal._client.client_config import SECURITY
 lazy from pabal._client.client_security import with_defaults
 lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster._client_settings import Library, Login, settings_for
 lazy from pabal.cluster._keyring import Keyring
 
 __all__ = ["Logins"]

@@ -16,9 +16,9 @@ from typing import IO, NamedTuple
 
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._host import watchdog
-from pabal._host.programs import FORMAT_AT_START, native_program
 from pabal._protocol.properties import properties_text
 from pabal.errors import PabalError
+lazy from pabal._host.programs import FORMAT_AT_START, native_program
 
 __all__ = ["ServerProcess", "properties_text", "server_program", "start_server"]
 

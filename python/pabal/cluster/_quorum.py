@@ -8,8 +8,6 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pabal._base.real_time import attempts, time_until
-from pabal._client import requests
-from pabal._client.requests import Client
 from pabal.cluster._broker import Broker
 from pabal.errors import (
     BrokerNotAvailableError,
@@ -19,6 +17,8 @@ from pabal.errors import (
     RetriableError,
     VoterNotFoundError,
 )
+lazy from pabal._client import requests
+lazy from pabal._client.requests import Client
 
 __all__ = ["MetadataQuorum", "QuorumState"]
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from pabal._base.arguments import BrokerHandle, address_text
 from pabal._client import requests
-from pabal._protocol.descriptions import BrokerNode
 from pabal.cluster._broker import Broker
+lazy from pabal._protocol.descriptions import BrokerNode
 
 __all__ = ["RemoteBroker", "refuse_member_of"]
 

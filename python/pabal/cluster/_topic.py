@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from functools import partial
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Unpack, cast, overload
+lazy import html
 
 from pabal._base.arguments import (
     INT32,
@@ -31,17 +31,15 @@ from pabal._base.real_time import since_1970
 from pabal._client import requests
 from pabal._client.read_only import check_may_change
 from pabal._client.requests import Client
-from pabal._client.waits.aio import awaited
-from pabal._client.waits.groups import topic_names
-from pabal._client.waits.loop import Wait
 from pabal._protocol.partitions import PartitionState
-from pabal.admin._group import Group, group_of
-from pabal.cluster._partition import Partition, partition_of
 from pabal.errors import InvalidPartitionsError, PabalError
 lazy from pabal._client.producing.partitioners import partition_for
 lazy from pabal._client.producing.producer import Headers
 lazy from pabal._client.serializing.serializers import Format, Serializer
 lazy from pabal._client.settings import Partitioner, PartitionerName
+lazy from pabal._client.waits.aio import awaited
+lazy from pabal._client.waits.groups import topic_names
+lazy from pabal._client.waits.loop import Wait
 lazy from pabal._console.live.bench import OwnCluster, Subject
 lazy from pabal._console.live.live_picture import LivePicture, group_ids
 lazy from pabal._console.live.playlist import playlist_of
@@ -50,8 +48,10 @@ lazy from pabal._partitioning.picture import Picture
 lazy from pabal._partitioning.topic_picture import chosen_partitions, picture_of
 lazy from pabal._protocol.positions import position_in
 lazy from pabal._rows import changes
+lazy from pabal.admin._group import Group, group_of
 lazy from pabal.cluster._backend import Backend
 lazy from pabal.cluster._broker import Broker
+lazy from pabal.cluster._partition import Partition, partition_of
 lazy from pabal.cluster._playing import Pace, play
 lazy from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
 lazy from pabal.tables._clearing import clear

@@ -11,10 +11,10 @@ from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client import requests
 from pabal._client.interruptions import is_from_handler
 from pabal._client.requests import Client
-from pabal._client.waits.loop import WaitTimeoutError, first_failure
 from pabal.cluster._broker import Broker
 from pabal.cluster._remote_broker import RemoteBroker
 from pabal.errors import PabalError
+lazy from pabal._client.waits.loop import WaitTimeoutError, first_failure
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 

@@ -10,12 +10,12 @@ from pabal._base.display import html_table, text_table
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._protocol.data_files import internal_records
-from pabal._protocol.data_files.batches import StoredRecord
 from pabal._protocol.record_codec import Malformed
 from pabal._protocol.records import time_text
 from pabal._rows.json_values import to_json
 from pabal.tables._options import ColumnOptions, check_options
 from pabal.tables._row import METADATA, Row, has_row, name_beside
+lazy from pabal._protocol.data_files.batches import StoredRecord
 
 if TYPE_CHECKING:
     import polars

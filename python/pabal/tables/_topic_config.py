@@ -10,8 +10,8 @@ from pabal._base.guesses import did_you_mean, guiding
 from pabal._base.real_time import attempts, monotonic
 from pabal._client import requests
 from pabal._client.requests import Client
-from pabal._protocol.descriptions import ConfigEntry
 from pabal._protocol.properties import property_texts, with_retention
+lazy from pabal._protocol.descriptions import ConfigEntry
 
 __all__ = ["TopicConfig"]
 

@@ -22,13 +22,10 @@ from pabal._client.client_security import ClientSecurity
 from pabal._client.consuming import consumer_calls as calls
 from pabal._client.consuming.holders import POLLS, Holder, ThreadWorker, Worker
 from pabal._client.consuming.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
-from pabal._client.consuming.ranges import RangeReader, Ranges
 from pabal._client.consuming.read_positions import PartitionState
 from pabal._client.interruptions import is_in_handler
 from pabal._client.metrics import Meter
-from pabal._client.read_only import check_may_change
 from pabal._client.running.consumers import ConsumerRuns
-from pabal._client.running.order import Order
 from pabal._client.serializing.serializers import (
     Deserializer,
     Format,
@@ -42,9 +39,12 @@ from pabal._client.tracing import spans_of
 from pabal._core import ArrowBatch, Record
 from pabal._host import ending
 from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
-from pabal._protocol.positions import Bound, Position, bound, position_in
+lazy from pabal._client.consuming.ranges import RangeReader, Ranges
+lazy from pabal._client.read_only import check_may_change
+lazy from pabal._client.running.order import Order
 lazy from pabal._client.running.plan import RunOptions
 lazy from pabal._client.settings import ConsumerSettings
+lazy from pabal._protocol.positions import Bound, Position, bound, position_in
 
 __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartition"]
 

@@ -38,7 +38,7 @@ from pabal._client.consuming.read_positions import ReadPosition, finished, hande
 from pabal._client.interruptions import is_from_handler
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
-from pabal._protocol.positions import Position, bound, timestamp_of
+lazy from pabal._protocol.positions import Position, bound, timestamp_of
 
 # An argument that names one partition or several.
 Partitions = Partition | Iterable[Partition]

@@ -23,12 +23,12 @@ from types import FrameType
 from typing import NamedTuple, Protocol
 
 from pabal import _core
-from pabal._client.consuming.loop_watch import excuse_running_loops, start_monitoring
 from pabal._client.consuming.offset_lookups import Partition
-from pabal._client.consuming.polled_records import PolledRecords
 from pabal._client.consuming.read_positions import finished, handed_out
 from pabal._client.interruptions import SignalMark
 from pabal._core import LoopWatch
+lazy from pabal._client.consuming.loop_watch import excuse_running_loops, start_monitoring
+lazy from pabal._client.consuming.polled_records import PolledRecords
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
 

@@ -9,8 +9,8 @@ from pabal import _core, errors
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.steps import Steps, answer
-from pabal._protocol.explanations import with_cause
-from pabal._protocol.positions import Bound, offsets_at, timestamp_of
+lazy from pabal._protocol.explanations import with_cause
+lazy from pabal._protocol.positions import Bound, offsets_at, timestamp_of
 
 __all__ = ["MARKER_SECONDS", "Partition", "list_offsets", "offsets_of", "settled_ends"]
 

@@ -35,7 +35,7 @@ from pabal._core import ArrowBatch, Record, RecordList, RecordSieve
 from pabal._host import ending
 from pabal._host.blocking import WouldBlock, without_blocking
 from pabal._protocol.partitions import TopicPartition
-from pabal._protocol.positions import Bound
+lazy from pabal._protocol.positions import Bound
 
 __all__ = ["ARROW_RECORDS", "LONGEST_END", "Partition", "Poller"]
 

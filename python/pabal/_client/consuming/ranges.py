@@ -18,11 +18,11 @@ from pabal._base.real_time import monotonic, time_until
 from pabal._client.consuming.holders import POLLS, Holder, Worker
 from pabal._client.consuming.offset_lookups import Partition, list_offsets
 from pabal._client.consuming.poller import Poller
-from pabal._client.consuming.read_ends import ReadEnds, read_ends
 from pabal._client.consuming.read_positions import handed_out
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._core import Record
 from pabal._protocol.partitions import TopicPartition
+lazy from pabal._client.consuming.read_ends import ReadEnds, read_ends
 
 __all__ = ["RangeReader", "Ranges"]
 

@@ -7,9 +7,9 @@ from typing import NamedTuple
 from pabal._base.arguments import LOG_END
 from pabal._client.consuming.offset_lookups import Partition, list_offsets, settled_ends
 from pabal._client.consuming.poller import Poller
-from pabal._client.requests.counting import has_committed
 from pabal._client.steps import Listen, Steps
 from pabal._protocol.partitions import TopicPartition
+lazy from pabal._client.requests.counting import has_committed
 
 __all__ = ["ReadEnds", "read_ends"]
 

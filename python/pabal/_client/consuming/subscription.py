@@ -15,7 +15,7 @@ from pabal._base.real_time import monotonic, time_until
 from pabal._client.consuming.offset_lookups import Partition, offsets_of
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._host import ending
-from pabal._protocol.positions import Bound
+lazy from pabal._protocol.positions import Bound
 
 __all__ = ["Subscription"]
 

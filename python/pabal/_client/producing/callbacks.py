@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
-import selectors
-import socket
 import threading
 import weakref
 from collections import deque
 from contextlib import ExitStack
+lazy import selectors
+lazy import socket
 
 from pabal import _core
 from pabal._base.real_time import time_until

@@ -11,10 +11,10 @@ from typing import Any, get_args, overload
 
 from pabal import _core
 from pabal._base.arguments import TopicName, text, whole
-from pabal._base.deferred_annotations import signature_of
-from pabal._client.serializing.frame_values import column_items
 from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
 from pabal._client.settings import Partitioner, PartitionerName
+lazy from pabal._base.deferred_annotations import signature_of
+lazy from pabal._client.serializing.frame_values import column_items
 
 __all__ = [
     "MAX_COUNT",

@@ -8,13 +8,13 @@ import threading
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent import futures
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context
 from datetime import datetime
 from functools import partial
 from types import TracebackType
 from typing import Protocol, Self, TypeVar, Unpack
+lazy from concurrent import futures
 
 from pabal import _core, errors
 from pabal._base.arguments import Connected, TopicName, items, named, text
@@ -30,10 +30,8 @@ from pabal._client.interruptions import keeping_ctrl_c
 from pabal._client.metrics import Meter
 from pabal._client.producing import unreported
 from pabal._client.producing.callbacks import CallbackThread
-from pabal._client.producing.partitioners import check_partitioner, key_partitioner, serialized_keys
 from pabal._client.producing.transactions import Transactions, TransactionState
 from pabal._client.read_only import check_may_change
-from pabal._client.serializing.frame_values import column_items
 from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
 from pabal._client.settings import Partitioner, PartitionerName
 from pabal._client.topic_changes import followers
@@ -42,6 +40,12 @@ from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal._host import ending
 lazy from pabal._client.consuming.consumer import Consumer, poller_of
 lazy from pabal._client.consuming.consumer_calls import of_transaction, sending_offsets
+lazy from pabal._client.producing.partitioners import (
+    check_partitioner,
+    key_partitioner,
+    serialized_keys,
+)
+lazy from pabal._client.serializing.frame_values import column_items
 lazy from pabal._client.settings import ProducerSettings
 lazy from pabal._protocol.partitions import OffsetAndMetadata
 

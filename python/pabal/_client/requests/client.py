@@ -9,12 +9,12 @@ from operator import itemgetter
 from typing import Any
 
 from pabal import _core, errors
-from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
-from pabal._client.requests.patience import Attempt
 from pabal.errors import KafkaError
+lazy from pabal._base.local_clusters import Address, located
 lazy from pabal._client.client_config import ADMIN, bootstrap_text, resolve
 lazy from pabal._client.client_security import ClientSecurity
+lazy from pabal._client.requests.patience import Attempt
 
 __all__ = ["Client", "Refusals"]
 

@@ -11,11 +11,12 @@ from functools import partial
 from pabal import errors
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._client.requests import configs, own_topics, topic_notices, topics
+from pabal._client.requests import topic_notices, topics
 from pabal._client.requests.client import Client
 from pabal._client.requests.sending import attempts
 from pabal._protocol.partitions import TopicDescription
 from pabal._protocol.properties import check_expiry, list_items
+lazy from pabal._client.requests import configs, own_topics
 
 __all__ = ["check_keeps", "check_retention", "create", "keeping_less"]
 

@@ -11,9 +11,9 @@ from pabal._client.requests import topics
 from pabal._client.requests.client import Client
 from pabal._client.requests.results import Message, Results
 from pabal._client.requests.sending import Api, Route, Split, ask
-from pabal._protocol.explanations import with_cause
 from pabal._protocol.partitions import TopicPartition
 from pabal.errors import KafkaError
+lazy from pabal._protocol.explanations import with_cause
 
 __all__ = [
     "BROKER",

@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 from pabal import _core, errors
 from pabal._base.arguments import INT32
 from pabal._base.real_time import monotonic
-from pabal._client.read_only import refusal
 from pabal._client.requests.client import Client
 from pabal._client.requests.patience import Attempt
 from pabal._client.requests.results import REFUSALS, Message, Results, error_in, failed_parts
-from pabal._protocol.record_codec import Cursor, Malformed, decode, encode_pieces
-from pabal._protocol.record_layouts import APIS
 from pabal.errors import KafkaError
 lazy from pabal._base.version import __version__
+lazy from pabal._client.read_only import refusal
+lazy from pabal._protocol.record_codec import Cursor, Malformed, decode, encode_pieces
+lazy from pabal._protocol.record_layouts import APIS
 
 __all__ = [
     "ANY_BROKER",

@@ -10,13 +10,13 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import MAX_STRING_BYTES
-from pabal._client.requests import topic_notices
 from pabal._client.requests.client import Client
 from pabal._client.requests.results import Message, Results, error_in
 from pabal._client.requests.sending import Api, attempts, send
 from pabal._client.topic_changes import Audience, Deleted, Grown
 from pabal._protocol.partitions import PartitionState, TopicDescription
 from pabal.errors import KafkaError
+lazy from pabal._client.requests import topic_notices
 
 __all__ = [
     "NO_ID",

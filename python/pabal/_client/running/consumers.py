@@ -13,17 +13,17 @@ lazy import asyncio
 
 from pabal._base.arguments import INT32, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
-from pabal._client.consuming.feed import Feed
 from pabal._client.consuming.holders import ThreadWorker, Worker
 from pabal._client.consuming.poller import Poller
-from pabal._client.running.failures import Retries
-from pabal._client.running.order import Order
 from pabal._client.running.progress import Progress
 from pabal._client.running.runs import NewWork, Runs
 from pabal._client.running.work import Function, check_run, time_limit
 from pabal._client.steps import Steps
+lazy from pabal._client.consuming.feed import Feed
 lazy from pabal._client.dead_letters import topics
 lazy from pabal._client.dead_letters.writer import LetterWriter
+lazy from pabal._client.running.failures import Retries
+lazy from pabal._client.running.order import Order
 lazy from pabal._client.running.plan import Plan, Spans
 lazy from pabal._client.running.records import RecordWork
 

@@ -12,12 +12,12 @@ from functools import partial
 from typing import Any
 lazy import asyncio
 
-from pabal._client.running.dispatcher import Dispatcher, Workers
-from pabal._client.running.threads import Threads
 from pabal._client.running.work import SLICE_SECONDS, Control, Work, is_async
 from pabal._host import ending, greenlets
 from pabal._host.signals import handled_by
+lazy from pabal._client.running.dispatcher import Dispatcher, Workers
 lazy from pabal._client.running.tasks import Tasks
+lazy from pabal._client.running.threads import Threads
 
 NewWork = Callable[[Control], Work[Any]]
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import inspect
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any, Protocol
+lazy import inspect
 
 from pabal._base.arguments import INT32, flag, whole
 from pabal._base.duration import Duration, seconds
-from pabal._client.turns import RunWorker, TransactionBusyError
 from pabal._core import Sends
+lazy from pabal._client.turns import RunWorker, TransactionBusyError
 
 Function = Callable[[Any], object]
 

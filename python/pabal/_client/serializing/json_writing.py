@@ -20,8 +20,8 @@ from operator import attrgetter
 from typing import Any, Literal
 
 from pabal import _core
-from pabal._client.serializing.frame_values import is_instance, is_missing, python_value
 from pabal._client.serializing.object_contents import content_of, field_names
+lazy from pabal._client.serializing.frame_values import is_instance, is_missing, python_value
 
 # The names of an object's fields, a type that the core spells, or a function. The function returns
 # another value to write in the object's place, or bytes, which are the JSON itself. It may refuse

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from pabal import _core
-from pabal._client.serializing.frame_values import is_missing, python_value
+lazy from pabal._client.serializing.frame_values import is_missing, python_value
 
 
 def field_names(kind: type) -> tuple[str, ...]:

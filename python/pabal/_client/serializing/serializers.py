@@ -12,8 +12,8 @@ lazy from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import InvalidTextError
-from pabal._client.serializing.frame_values import python_value
-from pabal._client.serializing.json_writing import STRICT
+lazy from pabal._client.serializing.frame_values import python_value
+lazy from pabal._client.serializing.json_writing import STRICT
 
 __all__ = [
     "RegistryUnavailableError",

@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from pabal._protocol.data_files.batches import StoredRecord
 from pabal._protocol.record_codec import Cursor, Malformed, decode
 from pabal._protocol.record_layouts import (
     DATA,
@@ -17,6 +16,7 @@ from pabal._protocol.record_layouts import (
     TRANSACTIONS,
     Layout,
 )
+lazy from pabal._protocol.data_files.batches import StoredRecord
 
 __all__ = ["DECODERS", "Decoded", "UnknownType", "decoder_of", "plain", "type_name"]
 

@@ -3,7 +3,7 @@
 `pabal.Cluster.balance` and ``pabal balance`` are built on this.
 """
 
-from pabal.admin._balancing.mover import Move, Progress
-from pabal.admin._balancing.plan import Load, Plan, cancel_moves, plan_balance
+lazy from pabal.admin._balancing.mover import Move, Progress
+lazy from pabal.admin._balancing.plan import Load, Plan, cancel_moves, plan_balance
 
 __all__ = ["Load", "Move", "Plan", "Progress", "cancel_moves", "plan_balance"]

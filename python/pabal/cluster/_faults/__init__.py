@@ -7,9 +7,9 @@ test's, `scenarios` chooses their faults, and `search` orders the rounds.
 `pabal._testing.fault_verdict` runs the rounds, and confirms a failure before it is reported.
 """
 
-from pabal.cluster._faults.application import Application
-from pabal.cluster._faults.fault import Fault, NeverFiredError
-from pabal.cluster._faults.requests import Request, Requests
-from pabal.cluster._faults.supervisor import ApplicationError
+lazy from pabal.cluster._faults.application import Application
+lazy from pabal.cluster._faults.fault import Fault, NeverFiredError
+lazy from pabal.cluster._faults.requests import Request, Requests
+lazy from pabal.cluster._faults.supervisor import ApplicationError
 
 __all__ = ["Application", "ApplicationError", "Fault", "NeverFiredError", "Request", "Requests"]

@@ -13,7 +13,7 @@ from typing import IO, Any, Protocol
 from pabal import _core
 from pabal._base.real_time import is_true_by, monotonic, since_1970
 from pabal.cluster._faults.clients import Clients
-from pabal.cluster._faults.fault import Fault, Row
+lazy from pabal.cluster._faults.fault import Fault, Row
 
 __all__ = ["FaultBroker", "FaultTable", "nameless_file"]
 

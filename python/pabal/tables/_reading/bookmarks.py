@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from typing import Any, Self
 
 from pabal._base.arguments import INT32, text, whole
-from pabal._client.requests import Client, group_offsets, topics
+from pabal._client.requests import Client, topics
 from pabal._protocol.partitions import TopicPartition
-from pabal.admin._group import block_of
 from pabal.tables._options import Filter, ReadOptions, is_of_polars
+lazy from pabal._client.requests import group_offsets
+lazy from pabal.admin._group import block_of
 
 
 class _Offset(int):

@@ -25,21 +25,27 @@ from pabal._rows.changes import Headers
 from pabal._rows.inference import type_of
 from pabal._rows.json_values import ExactNumber, from_json
 from pabal._rows.layout import IS_TEXT
-from pabal._rows.protobuf_types import message_fields
 from pabal._rows.registry_formats import PARTS, SCHEMA_IDS, Decoder, Encoded, Part, framed
-from pabal._rows.unwrapping import Unwrapper
-from pabal.registry._client import RegistryClient, RegistryError, client_of, latest_schema, urls_of
-from pabal.registry._schemas.schema_ids import registry_of
 from pabal.tables._options import ReadOptions, WaitOptions
 from pabal.tables._row import Row
 from pabal.tables._row_headers import RowHeaders
 from pabal.tables._search.filtering import Sieve
-from pabal.tables._search.key_choice import KeySieve
-from pabal.tables._search.terms import Term
 from pabal.tables._source import Source
 lazy from pabal._rows.avro_defaults import AvroDefaults
+lazy from pabal._rows.protobuf_types import message_fields
+lazy from pabal._rows.unwrapping import Unwrapper
+lazy from pabal.registry._client import (
+    RegistryClient,
+    RegistryError,
+    client_of,
+    latest_schema,
+    urls_of,
+)
+lazy from pabal.registry._schemas.schema_ids import registry_of
 lazy from pabal.registry._schemas.serializers import is_lossless
 lazy from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._search.key_choice import KeySieve
+lazy from pabal.tables._search.terms import Term
 
 _REGISTRY_SECONDS = 2.0
 _BINARY_FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf"}

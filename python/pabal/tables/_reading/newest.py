@@ -19,18 +19,18 @@ from pabal._client.producing.partitioners import key_partitioner
 from pabal._client.serializing.object_contents import as_data
 from pabal._client.serializing.serializers import SerializationError
 from pabal._keys.placement import Growth, Place, explain
-from pabal._keys.schemas import KeyHistory, KeySchema
-from pabal._keys.values import KeyValues, Recipe, is_read_by_core, parsed_key, row_identity
 from pabal._protocol.records import Record
-from pabal._rows.decoding import is_from_connect, is_from_source, unwrapped
 from pabal._rows.json_values import from_json
 from pabal._rows.layout import DESCRIBING, FRAME, Layout
 from pabal._rows.registry_formats import SCHEMA_IDS
-from pabal._rows.unwrapping import Unwrapper, debezium_operation
 from pabal.errors import PabalError
 from pabal.tables._options import Latest
 from pabal.tables._reading.decoding import RowDecoder, text_or_bytes
-from pabal.tables._search.declarations import layout_if_valid
+lazy from pabal._keys.schemas import KeyHistory, KeySchema
+lazy from pabal._keys.values import KeyValues, Recipe, is_read_by_core, parsed_key, row_identity
+lazy from pabal._rows.decoding import is_from_connect, is_from_source, unwrapped
+lazy from pabal._rows.unwrapping import Unwrapper, debezium_operation
+lazy from pabal.tables._search.declarations import layout_if_valid
 
 Read = Callable[[], Generator[_core.RecordList]]
 _Identify = Callable[[Record], bytes | None]

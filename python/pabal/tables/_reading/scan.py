@@ -28,11 +28,9 @@ from pabal._client.requests import Client
 from pabal._core import OffsetSet, RecordList, list_of_rows
 from pabal._protocol.positions import ALL_TIMES, bounds, times_between
 from pabal._protocol.records import ArrowBatch, Record
-from pabal._rows.unwrapping import Unwrapper
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.tables._options import Condition, ReadOptions, check_options
 from pabal.tables._reading.bookmarks import Bookmark, checked_offsets
-from pabal.tables._reading.change_notices import log_altered_columns, log_limits
 from pabal.tables._reading.decoding import RowDecoder
 from pabal.tables._reading.newest import (
     checked_latest,
@@ -40,14 +38,16 @@ from pabal.tables._reading.newest import (
     newest_records,
     refuse_marked,
 )
-from pabal.tables._reading.unchanged_values import History, UnchangedValues
 from pabal.tables._row import Row
 from pabal.tables._search.filtering import Sieve, fields_in
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader, Window
-from pabal.tables._search.terms import Term
 from pabal.tables._source import Source
 from pabal.tables._topic_config import TopicConfig
+lazy from pabal._rows.unwrapping import Unwrapper
+lazy from pabal.tables._reading.change_notices import log_altered_columns, log_limits
+lazy from pabal.tables._reading.unchanged_values import History, UnchangedValues
+lazy from pabal.tables._search.terms import Term
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20

@@ -14,18 +14,18 @@ from pabal._client.serializing.serializers import (
     RegistryUnavailableError,
     SerializationError,
 )
-from pabal._keys.binary_numbers import number_in
-from pabal._protocol.records import Record
-from pabal.tables._search.absent_names import AbsentNames, Unseen
-from pabal.tables._search.field_paths import paths_into
-from pabal.tables._search.terms import VALUE, FilterError, Term, walk
+lazy from pabal._keys.binary_numbers import number_in
+lazy from pabal._protocol.records import Record
 lazy from pabal._rows.registry_formats import PARTS
 lazy from pabal.registry._client import RegistryClient
 lazy from pabal.tables._expressions.expr import Expr
 lazy from pabal.tables._search import expressions, language
+lazy from pabal.tables._search.absent_names import AbsentNames, Unseen
 lazy from pabal.tables._search.declarations import HEADERS, Declarations
 lazy from pabal.tables._search.decoding import Part, RecordDecoder, decoder_for
+lazy from pabal.tables._search.field_paths import paths_into
 lazy from pabal.tables._search.part_view import PartView
+lazy from pabal.tables._search.terms import VALUE, FilterError, Term, walk
 
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
 _MOST = 16_384

@@ -24,7 +24,6 @@ from pabal._client.consuming.ranges import RangeReader
 from pabal._client.interruptions import is_from_handler
 from pabal._client.requests import Client
 from pabal._client.steps import run_steps
-from pabal._protocol.explanations import with_cause
 from pabal._protocol.positions import Bound, offsets_at
 from pabal.errors import (
     BrokerNotAvailableError,
@@ -34,6 +33,7 @@ from pabal.errors import (
     UnknownTopicOrPartitionError,
 )
 from pabal.tables._search.filtering import Sieve, Sifted
+lazy from pabal._protocol.explanations import with_cause
 
 # The consumer fetches about three responses ahead in each partition, so these bound the memory.
 _PARTITIONS_AT_ONCE = 16

@@ -26,18 +26,18 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
 from pabal._base.real_time import monotonic
-from pabal._base.sizes import bytes_in
 from pabal._client.settings import AdminSettings
 from pabal._protocol.positions import Bound, Position, bounds, moment, times_between
 from pabal._protocol.records import Record
 from pabal.tables._search.filtering import RecordTest, Rewrite, Sieve
-from pabal.tables._search.following import follow
 from pabal.tables._search.merging import Merge, Room
 from pabal.tables._search.reader import Reader
 from pabal.tables._search.report import Ending, Found, Report
+lazy from pabal._base.sizes import bytes_in
 lazy from pabal._rows.unwrapping import Unwrapper
 lazy from pabal.registry._client import RegistryClient
 lazy from pabal.tables._expressions.expr import Expr
+lazy from pabal.tables._search.following import follow
 lazy from pabal.tables._search.key_choice import KeySieve
 lazy from pabal.tables._search.terms import Term
 

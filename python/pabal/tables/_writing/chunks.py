@@ -28,11 +28,11 @@ from pabal._rows.layout import TYPES
 from pabal._rows.registry_formats import Part
 from pabal.tables._row import Row
 from pabal.tables._writing.copied_headers import copied_headers
-from pabal.tables._writing.copied_parts import kept_parts
 from pabal.tables._writing.copied_places import NO_PARTITION, CopiedPlaces
 from pabal.tables._writing.encoding import encoded, types_header
 from pabal.tables._writing.exports import refuse_export
 from pabal.tables._writing.topic_schemas import Registry, TopicSchemas
+lazy from pabal.tables._writing.copied_parts import kept_parts
 
 CHUNK_ROWS = 16_384
 _TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` refuses only rows with one.

@@ -5,16 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from decimal import Decimal
 from functools import reduce
 from typing import Any
+lazy from decimal import Decimal
 
 from pabal._rows.changes import UNCHANGED, Headers, names_in
 from pabal._rows.column_types import NULL, VARIANT, Type, list_of, structure_of
 from pabal._rows.inference import shows_type, type_of, widened
 from pabal._rows.json_values import NUMBER
 from pabal._rows.layout import COLUMNS, FRAME, IS_TEXT, TYPES, Layout, layout_of
-from pabal._rows.type_names import is_real, type_for
+lazy from pabal._rows.type_names import is_real, type_for
 
 _RANGES = {"int8": range(-128, 128), **{f"uint{bits}": range(2**bits) for bits in (8, 16, 32, 64)}}
 _PERIOD = re.compile(r"-?P[-\d.YMWDTHS]+")

@@ -10,7 +10,9 @@ from uuid import UUID
 
 from pabal._client.serializing.serializers import Serializer
 from pabal._rows.registry_formats import PARTS, Part, has_schema_id
-from pabal.registry._client import (
+from pabal.tables._reading.decoding import parsed
+from pabal.tables._search.schema_use import names_a_schema
+lazy from pabal.registry._client import (
     RegistryClient,
     RegistryError,
     RegistryUnavailableError,
@@ -18,8 +20,6 @@ from pabal.registry._client import (
     latest_schema,
     urls_of,
 )
-from pabal.tables._reading.decoding import parsed
-from pabal.tables._search.schema_use import names_a_schema
 lazy from pabal.registry._schemas.carrying import carried
 lazy from pabal.registry._schemas.typed_json import SchemaWriter
 

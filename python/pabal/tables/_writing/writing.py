@@ -12,11 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from pabal._base.plurals import counted
-from pabal._client.serializing.frame_values import column_items
 from pabal._client.settings import Partitioner
 from pabal._protocol.partitions import TopicDescription
 from pabal._rows.column_types import NULL
-from pabal._rows.frames import library_of
 from pabal._rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal._rows.registry_formats import SCHEMA_IDS
 from pabal.tables._writing.chunks import (
@@ -26,6 +24,8 @@ from pabal.tables._writing.chunks import (
     chunks_of_values,
     milliseconds,
 )
+lazy from pabal._client.serializing.frame_values import column_items
+lazy from pabal._rows.frames import library_of
 lazy from pabal.tables._files.text_files import chunks_of_file
 
 
