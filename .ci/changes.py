@@ -1,7 +1,5 @@
 """Asks git which files of the work tree are new or changed, whether committed or not."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

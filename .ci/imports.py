@@ -1,7 +1,5 @@
 """Reads from the sources which modules of the package a Python file imports."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ The compiler's warnings about bugs are errors in old files too. `make sanitize` 
 it compiles, and clang-tidy in the other folders.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

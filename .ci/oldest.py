@@ -4,8 +4,6 @@ These versions are installed into a folder that comes first on the import path. 
 the tools of the tests are those of this environment, so nothing is compiled.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import runpy

@@ -4,8 +4,6 @@ It chooses by folders, names and imports, and leaves out the tests that are mark
 finds most mistakes in a few minutes; `make test-all` finds the rest.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -3,8 +3,6 @@
 Each measurement has a process of its own, so that the peak of its memory is its own.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor

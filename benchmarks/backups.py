@@ -1,7 +1,5 @@
 """What backups cost: processor time, memory, a year of nights, and the start of a test."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Each has three replicas on random brokers and a random size. The other brokers are new and empty.
 """
 
-from __future__ import annotations
-
 import time
 from random import Random
 

@@ -4,8 +4,6 @@ Each step begins when the process has gone to sleep after the one before, so tha
 the same path. Timers add a little to some rounds of steps, so the lowest count is reported.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 Each step runs warm in a process of its own, whose processor time does not include the broker.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

@@ -4,8 +4,6 @@ A cycle sends the requests of a short-lived application. Whole clients would cos
 the brokers do.
 """
 
-from __future__ import annotations
-
 import struct
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ The console runs in a process of its own, which is polled as its script does. Ea
 large cluster reads a topic of ten partitions, and is behind in all of them.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

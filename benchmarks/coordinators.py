@@ -4,8 +4,6 @@ With ``--baseline``, both servers run on one core and take turns every few milli
 load of the machine affects them alike. Each run starts new servers.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 The processor time includes all threads of the client, but neither the imports nor the broker.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What it costs to find and heal damage, beside an older server that is given with --baseline."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import statistics

@@ -4,8 +4,6 @@ One `pabal.Queue` works off a backlog twice, each time on a new server. The seco
 a hundred fails on each try, and waits a minute for the next. The clock stops at the last good job.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import math

@@ -4,8 +4,6 @@ The requests are small, so that the hook weighs most, and come from a client on 
 server's core. The servers take turns, and each figure is divided by that of the same turn.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

@@ -6,8 +6,6 @@ batches as the source stores them. MirrorMaker has one task for each topic and c
 its producer keeps the source's codec, and has larger batches and no linger, unlike its defaults.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import statistics

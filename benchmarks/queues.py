@@ -4,8 +4,6 @@ Backlogs are acknowledged by confluent-kafka's share consumer; the fourth counts
 of Java's compiler. The workers of the other rows are `pabal.Queue`.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import queue

@@ -3,8 +3,6 @@
 The time includes all threads of the client, but not the broker.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import closing

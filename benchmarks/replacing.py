@@ -5,8 +5,6 @@ it its partitions back. Its result is the longest time from `send` to the acknow
 Java producer with default settings. The other clients of tests/system/passage run beside it.
 """
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

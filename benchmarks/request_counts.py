@@ -1,7 +1,5 @@
 """What a server does for one request, in counts that depend little on the machine's noise."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The instructions of one request in a broker, and of one poll in a Python program."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import shutil

@@ -3,8 +3,6 @@
 Network namespaces stand for the pods, so this needs root. A run takes three minutes.
 """
 
-from __future__ import annotations
-
 import sys
 
 from benchmarks.report import spread, table

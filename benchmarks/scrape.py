@@ -4,8 +4,6 @@ One server with one shard has all groups, and each has committed on 100 partitio
 gets a record between two scrapes. After a restart, the groups are only in the store.
 """
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.request import urlopen

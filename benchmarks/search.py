@@ -3,8 +3,6 @@
 The search runs in a process of its own. Its processor time includes the thread that fetches.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import closing

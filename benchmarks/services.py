@@ -3,8 +3,6 @@
 A cost is the processor time of the client's process, whose broker runs in another one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import random

@@ -6,8 +6,6 @@ no record took less than a second. The impatient producer asks for leaders five 
 it shows when the servers take acks=all writes again; the other clients have default timeouts.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 import time

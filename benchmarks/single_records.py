@@ -4,8 +4,6 @@ A writer sends up to 500 records of 100 bytes a second to twelve partitions. The
 turns, each in a new group with automatic commits. The time is that of all the client's threads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -4,8 +4,6 @@ The records that it lacks are in the page cache. Only the leader is pabal or Kaf
 and the follower are pabal in both cases.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -4,8 +4,6 @@ Each step runs in a process of its own. Its processor time includes all threads 
 neither the imports nor the broker.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

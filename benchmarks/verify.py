@@ -4,8 +4,6 @@ Each step is one command, including its start. CPU time is that of the command, 
 database server together.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 A delay is elapsed time. A bare `poll` takes turns with the wait, to show what the machine adds.
 """
 
-from __future__ import annotations
-
 import random
 import statistics
 import subprocess

@@ -5,8 +5,6 @@ Nothing is linked, because the libraries are not at hand for macOS; their header
 keeps the objects, so a second run compiles only what has changed.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

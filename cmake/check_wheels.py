@@ -5,8 +5,6 @@ demonstration and the tests of the pytest plugin. "sdist" installs the sdist in 
 tries `pip install git+file://...` of the last commit.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

@@ -4,8 +4,6 @@ In a checkout, git knows the commit. `git archive` writes it into archived_commi
 is made from such an archive.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -5,8 +5,6 @@ that are cancelled while they wait. RocksDB cancels no threads. It comes compile
 from the system, so the request for that version is changed in the finished file.
 """
 
-from __future__ import annotations
-
 import io
 import struct
 from pathlib import Path

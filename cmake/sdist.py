@@ -1,7 +1,5 @@
 """Makes dist/pabal-*.tar.gz from `git archive`, so that it holds the last commit and names it."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Runs notebooks, and stores their output in them: those that are named, or else all of these."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import tempfile

@@ -3,8 +3,6 @@
 Each returns records per second. The time to connect and to find the leaders does not count.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence

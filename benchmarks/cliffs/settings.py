@@ -4,8 +4,6 @@ Clients' settings have the names of the Java client. Each entry makes one change
 several settings: a large record needs a higher limit in both the producer and the topic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

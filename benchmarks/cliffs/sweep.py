@@ -1,7 +1,5 @@
 """Measures each row once on each side, repeats the worst ones, and prints the table."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ has arrived. After a line of input, it prints for each record when it was due an
 as JSON and in seconds of `time.monotonic`.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import struct

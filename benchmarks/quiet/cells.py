@@ -1,7 +1,5 @@
 """Runs the selected cells, each a client with a shape, and prints their table."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Sequence

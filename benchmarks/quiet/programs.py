@@ -6,8 +6,6 @@ records are acknowledged. Readers read lines ``COUNT``, and answer when each gro
 many further records, with the median and the p99 of their delays in milliseconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

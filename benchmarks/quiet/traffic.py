@@ -1,7 +1,5 @@
 """A steady trickle of records through one cluster, and what it costs the brokers and clients."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The run after an edit of a program over a table, beside its first run."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Six jobs with state, exactly once: with ever more keys, and with too little `memory`."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import sys

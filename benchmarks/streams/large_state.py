@@ -1,7 +1,5 @@
 """Jobs that hold ten million keys in too little memory, and receive further payments for them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress

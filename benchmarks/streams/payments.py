@@ -1,7 +1,5 @@
 """The input of the jobs with many keys, and the results that they must write."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import polars

@@ -1,7 +1,5 @@
 """The loads of the rows on brokers: the same client against pabal and against Kafka."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """What the rows of ``calls`` work on: orders of five fields, as objects, files and topics."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The work of the rows of ``calls``, done in the usual way with other libraries."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Callable, Iterable, Iterator

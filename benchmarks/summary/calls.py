@@ -4,8 +4,6 @@ A call is timed as a whole, by the clock. It has a peer only if another tool doe
 To add a row, add a `Call` to `CALLS`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import sys

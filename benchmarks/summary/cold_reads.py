@@ -1,7 +1,5 @@
 """The rows in which a backlog is read from the disk, while other clients work at a fixed rate."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

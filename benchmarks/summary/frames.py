@@ -4,8 +4,6 @@ Each side reads in a process of its own, so that it can have another Python. Tha
 module, and reads the topic once for each line of its input.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

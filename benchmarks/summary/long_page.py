@@ -1,7 +1,5 @@
 """The page with all rows, and its picture. Each figure and verdict comes from the results."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import chain
 from pathlib import Path

@@ -4,8 +4,6 @@ Both sides run in this process, on one broker in another. The rows have five fie
 the topics six partitions. Each run checks the records that it has written or read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

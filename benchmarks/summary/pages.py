@@ -1,7 +1,5 @@
 """What both pages share: the results that they show, and the filling of a template."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

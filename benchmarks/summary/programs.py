@@ -1,7 +1,5 @@
 """The loads of the other rows. All of them use a broker of pabal."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

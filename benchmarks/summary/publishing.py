@@ -1,7 +1,5 @@
 """Enters measured rows into the published figures, and writes the pages from those."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the pages show of a row: its medians and ratios, and the version that was measured."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass

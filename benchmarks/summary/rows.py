@@ -1,7 +1,5 @@
 """Runs the rows within their time, and saves each as soon as it is measured."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The manual's page and the README's headline. Their figures and verdicts come from the results."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from benchmarks.report import number, table

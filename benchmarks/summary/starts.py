@@ -1,7 +1,5 @@
 """The rows on the start of a broker and on failover. Each run starts its own brokers."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import closing

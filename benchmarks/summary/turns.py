@@ -1,7 +1,5 @@
 """Warms up the two sides of a row, and measures them by turns."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

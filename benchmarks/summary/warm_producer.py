@@ -1,7 +1,5 @@
 """The rows of a warm Java producer, which leaves most of the cores to the broker."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from array import array

@@ -1,7 +1,5 @@
 """Takes docs/console.png: the console's demonstration after a broker was killed. Needs Chromium."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Adapts pabal's docstrings for mkdocstrings, which reads the source without running it."""
 
-from __future__ import annotations
-
 import inspect
 import pkgutil
 import re

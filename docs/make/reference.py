@@ -3,10 +3,8 @@
 Each page keeps the text around its two markers.
 """
 
-from __future__ import annotations
-
-import argparse
 import annotationlib
+import argparse
 import ast
 import dataclasses
 import functools

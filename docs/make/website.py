@@ -3,8 +3,6 @@
 This script supplies the home page, the menu, and pages for the Python API and the notebooks.
 """
 
-from __future__ import annotations
-
 import html
 import json
 import os

@@ -1,7 +1,5 @@
 """The bindings of brokers and clients form no circle, and follow one rule of lifetime."""
 
-from __future__ import annotations
-
 import re
 from graphlib import TopologicalSorter
 

@@ -3,8 +3,6 @@
 See docs/decisions/0030-cold-code-is-named-and-linked-last.md.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from bisect import bisect_right

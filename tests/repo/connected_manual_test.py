@@ -3,8 +3,6 @@
 The brokers run outside the example's process, so none of pabal's shortcuts helps it.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The Python package is what python/README.md says: subjects, each built on those before it."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from graphlib import TopologicalSorter

@@ -1,7 +1,5 @@
 """`make lint` finds faults in new files, and leaves older files alone."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

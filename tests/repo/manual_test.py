@@ -1,7 +1,5 @@
 """Runs the examples of every guide and reference page."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

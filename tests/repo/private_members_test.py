@@ -4,8 +4,6 @@ The check knows no types. A member crosses a border if the part that uses it doe
 either imports a part that does, or asks for it in a Protocol.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict, namedtuple

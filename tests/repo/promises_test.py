@@ -1,7 +1,5 @@
 """Promises of the guides that their examples do not show, and the examples that need a setup."""
 
-from __future__ import annotations
-
 import re
 import sys
 import threading

@@ -1,7 +1,5 @@
 """`make quick` chooses the tests of a changed file."""
 
-from __future__ import annotations
-
 import pytest
 
 from imports import modules_used_by

@@ -1,7 +1,5 @@
 """A build knows its version and its commit, or says that it does not know the commit."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The manual's site is complete, and its search finds the answers to common questions."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """Each test is in exactly one suite, and the short suite touches every feature."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import sysconfig

@@ -1,7 +1,5 @@
 """The summary measures its rows, and its pages show the published figures. No speed is asserted."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

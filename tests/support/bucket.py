@@ -1,7 +1,5 @@
 """A bucket in memory on loopback, whose requests can be delayed, refused and left unanswered."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable

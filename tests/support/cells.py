@@ -1,7 +1,5 @@
 """Runs the cells of a notebook in this process."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

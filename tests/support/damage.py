@@ -1,7 +1,5 @@
 """The ways in which a disk spoils a file, and what is left of a log afterwards."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from collections.abc import Callable

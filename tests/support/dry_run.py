@@ -3,8 +3,6 @@
 As a plugin (`pytest -p support.dry_run`), it does so for each server that the tests start.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import weakref

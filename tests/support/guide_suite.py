@@ -1,7 +1,5 @@
 """Turns the tests of a guide into fixtures of any scope, and gives each of them two topics."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import unittest

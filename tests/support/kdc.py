@@ -1,7 +1,5 @@
 """A realm of MIT Kerberos in a temporary folder, whose KDC listens on loopback only."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """A topic that librdkafka writes and reads, beside a plain list of what was acknowledged."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Runs the examples of a page of the manual. docs/internals/manual.md has the rules."""
 
-from __future__ import annotations
-
 import doctest
 import io
 import os

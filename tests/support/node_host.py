@@ -1,7 +1,5 @@
 """Runs nodes of Kafka in one JVM, so that only the first of them has to load Kafka's classes."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ Learners change cells, so no cell has an ``assert``. Its metadata can have two l
 that the text of its output has to match.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A port on loopback that leads to another one, which a test can change."""
 
-from __future__ import annotations
-
 import selectors
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Waits for changes of the metadata, which brokers apply after the controller has responded."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from support.clients_world import eventually

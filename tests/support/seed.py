@@ -1,7 +1,5 @@
 """The seeds of random tests: one that ``make check-seeds`` varies, and series of fixed ones."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

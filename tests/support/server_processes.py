@@ -1,7 +1,5 @@
 """`pabal-server` processes on this host, with the settings that the manual's examples give them."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import urllib.error

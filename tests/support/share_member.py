@@ -1,7 +1,5 @@
 """A share group (KIP-932) on a topic of its own, and members that send single requests."""
 
-from __future__ import annotations
-
 import contextlib
 import struct
 import uuid

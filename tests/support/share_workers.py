@@ -1,7 +1,5 @@
 """Members of share groups with given names, for tests of the admin client and the commands."""
 
-from __future__ import annotations
-
 import base64
 import uuid
 from contextlib import closing, contextmanager

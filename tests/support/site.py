@@ -1,7 +1,5 @@
 """The scripts that build the manual's site, and the search of a built site."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import json

@@ -4,8 +4,6 @@ The short suite needs only pabal without its simulator, and the extra `test-shor
 test is in the long suite. The lists hold beginnings of test ids, below tests/.
 """
 
-from __future__ import annotations
-
 import re
 import runpy
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Runs Kafka's command-line tools in one JVM, whose start costs far more than most tools do."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Generates metadata/kafka_releases.inc from releases.table, for metadata/kafka_release.cc."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from text import TableError, cpp_string, generated_from, rows, snake

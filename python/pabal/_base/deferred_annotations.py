@@ -4,8 +4,6 @@ Such a name needs no quotes, and raises an error when it is read (PEP 649).
 All annotations of that function or class are then returned as strings, as if they were quoted.
 """
 
-from __future__ import annotations
-
 import inspect
 from annotationlib import Format
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Answers a wrong name with the right one: the nearest in spelling, or a line of `habits`."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Collection, Iterable
 from importlib import import_module

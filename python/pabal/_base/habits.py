@@ -3,8 +3,6 @@
 These are hints for error messages, not aliases. A test checks each line against the signatures.
 """
 
-from __future__ import annotations
-
 __all__ = ["COMMANDS", "LINES", "OPTIONS", "SYNONYMS"]
 
 # A name of pabal, and other words for it. They apply wherever that name exists.

@@ -1,7 +1,5 @@
 """Looks into libraries that the program may have imported, without importing them."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

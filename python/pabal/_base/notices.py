@@ -1,7 +1,5 @@
 """Warnings that point at the user's line, however deep in pabal they arise."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import warnings

@@ -1,7 +1,5 @@
 """Numbers with their nouns, for messages."""
 
-from __future__ import annotations
-
 __all__ = ["counted"]
 
 

@@ -1,7 +1,5 @@
 """Sizes as callers write them, such as ``"50MB"`` or ``"1.5GiB"``."""
 
-from __future__ import annotations
-
 import re
 
 __all__ = ["bytes_in"]

@@ -1,7 +1,5 @@
 """Deletes the log directories of a background cluster, and nothing else."""
 
-from __future__ import annotations
-
 import fcntl
 import re
 import shutil

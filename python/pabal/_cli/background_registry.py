@@ -1,7 +1,5 @@
 """The schema registry of a background cluster: a process that runs ``pabal registry``."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """``pabal backup``: backs a cluster up, and lists, verifies and prunes its backups."""
 
-from __future__ import annotations
-
 from argparse import ArgumentTypeError, Namespace
 from dataclasses import asdict
 from typing import Any

@@ -1,7 +1,5 @@
 """``pabal balance``: spreads replicas and leaders evenly, or empties brokers."""
 
-from __future__ import annotations
-
 import re
 import signal
 import warnings

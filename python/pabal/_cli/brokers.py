@@ -1,7 +1,5 @@
 """``pabal cluster describe`` and ``elect-leaders``: a cluster's brokers, and what they lead."""
 
-from __future__ import annotations
-
 import warnings
 from argparse import Namespace
 from collections import Counter

@@ -1,7 +1,5 @@
 """``pabal cluster check``: what needs attention in a cluster, as the console's overview says it."""
 
-from __future__ import annotations
-
 import sys
 from argparse import Namespace
 

@@ -1,7 +1,5 @@
 """``pabal cluster check --replace``: whether pabal can take over the next node of a Kafka."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 
 from pabal._cli.connection import administrator

@@ -1,7 +1,5 @@
 """``pabal connect verify``: its options, its output and its exit status."""
 
-from __future__ import annotations
-
 import dataclasses
 from argparse import Namespace
 from collections.abc import Mapping

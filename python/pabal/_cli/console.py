@@ -1,7 +1,5 @@
 """``pabal console``: serves the console in the foreground."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -3,8 +3,6 @@
 Each client has a thread, and is replaced after an error, because the viewer breaks the cluster.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import logging

@@ -1,7 +1,5 @@
 """The consumers of the command line: their options, and where they start and end."""
 
-from __future__ import annotations
-
 import signal
 from argparse import Namespace
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """``pabal topic undelete`` and ``pabal topic list --deleted``."""
 
-from __future__ import annotations
-
 import warnings
 from argparse import Namespace
 

@@ -1,7 +1,5 @@
 """The flights of the console's demonstration: real ones if they are installed, or made-up ones."""
 
-from __future__ import annotations
-
 import json
 import random
 from itertools import islice

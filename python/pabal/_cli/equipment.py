@@ -1,7 +1,5 @@
 """The options that ``pabal run`` and ``pabal cluster up`` share: topics, security and registry."""
 
-from __future__ import annotations
-
 import secrets
 from argparse import ArgumentTypeError, Namespace
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """The examples at the end of a command's help. The tests run them in this order."""
 
-from __future__ import annotations
-
 __all__ = ["EXAMPLES"]
 
 EXAMPLES: dict[str, tuple[str, ...]] = {

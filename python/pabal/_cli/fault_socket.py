@@ -5,8 +5,6 @@ faults and the brokers' addresses, and wakes the brokers for each byte that the 
 serves one command at a time, since the table of faults has one writer.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """``pabal fault``: sets and ends faults on a local cluster that was started with ``--faults``."""
 
-from __future__ import annotations
-
 import os
 import socket
 from argparse import Namespace

@@ -1,7 +1,5 @@
 """``pabal feature``: describes, upgrades and downgrades the feature levels of a cluster."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """How the checks of ``pabal cluster check`` print their findings, and end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pabal._base.display import printable

@@ -5,8 +5,6 @@ terminal only when it asks for it, as a debugger does. Until then, Ctrl-C also r
 that started this process, and a pager in the same pipeline can read the keyboard.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Mapping, Sequence

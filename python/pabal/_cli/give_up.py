@@ -1,7 +1,5 @@
 """``pabal cluster give-up``: lets a partition go on without records that no replica has intact."""
 
-from __future__ import annotations
-
 import warnings
 from argparse import Namespace
 

@@ -1,7 +1,5 @@
 """The options for `HttpSettings`. Secrets have none, because ``ps`` would show them."""
 
-from __future__ import annotations
-
 from argparse import ArgumentParser, Namespace
 
 from pabal._http.settings import HTTP

@@ -1,7 +1,5 @@
 """Runs a shell's command for each job of ``pabal queue work``."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

@@ -1,7 +1,5 @@
 """``pabal lab``: copies the notebooks into a folder, and starts JupyterLab there."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

@@ -1,7 +1,5 @@
 """``pabal link``: copies topics from another cluster, and moves their writes here."""
 
-from __future__ import annotations
-
 import sys
 from argparse import BooleanOptionalAction, Namespace
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """``pabal cluster log-dirs``: the log directories of a cluster's brokers, and what fills them."""
 
-from __future__ import annotations
-
 import warnings
 from argparse import Namespace
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """Finds the processes that a program leaves behind, also those that have left its process group."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

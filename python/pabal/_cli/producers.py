@@ -1,7 +1,5 @@
 """The producers of the command line: their options, and how they are opened."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """``pabal queue``: runs a command for each job of a topic, and sends dead letters back."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """``pabal quorum``: describes the metadata quorum, and adds and removes its voters (KIP-853)."""
 
-from __future__ import annotations
-
 import sys
 from argparse import Namespace
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Turns the option ``--format`` of ``pabal consume`` into the fields that the core writes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

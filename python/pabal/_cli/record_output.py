@@ -1,7 +1,5 @@
 """Prints the records of a poll, so that a group commits only those that were written."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 

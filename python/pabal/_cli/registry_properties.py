@@ -1,7 +1,5 @@
 """Translates the schema-registry.properties of Confluent's registry."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The releases of Apache Kafka, and the feature levels that belong to them (KIP-778, KIP-1022)."""
 
-from __future__ import annotations
-
 from pabal.errors import PabalError
 
 __all__ = ["LATEST", "METADATA_VERSION", "features_at", "level_of_release", "release_of_level"]

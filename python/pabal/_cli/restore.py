@@ -1,7 +1,5 @@
 """``pabal restore``: puts the topics and groups of a backup into a running cluster."""
 
-from __future__ import annotations
-
 from argparse import BooleanOptionalAction, Namespace
 
 from pabal._cli.backups import add_location, add_selection, backups_of, print_report

@@ -1,7 +1,5 @@
 """``pabal run``: runs a command with a temporary cluster in its environment."""
 
-from __future__ import annotations
-
 import sys
 from argparse import REMAINDER, Namespace
 from contextlib import ExitStack

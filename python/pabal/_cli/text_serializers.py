@@ -1,7 +1,5 @@
 """The named serializers on the command line, where keys and values are text."""
 
-from __future__ import annotations
-
 import os
 from argparse import Namespace
 from collections.abc import Callable

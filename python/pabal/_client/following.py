@@ -1,7 +1,5 @@
 """What a producer and a consumer do about the changes of `pabal._client.topic_changes`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal import _core

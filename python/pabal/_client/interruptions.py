@@ -3,8 +3,6 @@
 The core counts signals below Python, so the program's handlers stay as they are.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Carries out the calls of clients in an event loop, whenever their tasks are cancelled."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import inspect

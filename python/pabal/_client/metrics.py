@@ -1,7 +1,5 @@
 """The part of ``metrics()`` that all clients share: errors, reconnections and rates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal import _core

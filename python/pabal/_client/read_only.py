@@ -4,8 +4,6 @@ The core enforces that setting where requests leave (``cpp/rpc/read_only.h``). A
 meet this only in the background, or after much work, is refused at its start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal.errors import PolicyViolationError

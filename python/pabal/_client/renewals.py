@@ -4,8 +4,6 @@ Brokers count an offset's retention from its last commit. A renewal commits what
 stored, so it finishes no record, whichever way the program commits.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading
@@ -31,7 +29,7 @@ _FAILURES_TO_WARN = 3  # In a row. A single one is normal during a rebalance.
 
 class _Renewal(NamedTuple):
     call: "_core.PendingCall[None]"
-    partitions: list[Partition]
+    partitions: "list[Partition]"
     began_at: float
 
 

@@ -5,8 +5,6 @@ the waiting: `run_steps` in a thread, or `pabal._client.loop_driver` in asyncio.
 cancellations are raised at the ``yield``, so a call changes the consumer only after its last one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from types import CoroutineType
 from typing import NamedTuple

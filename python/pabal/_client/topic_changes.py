@@ -5,8 +5,6 @@ for an experiment, which changes a topic in one line and uses it in the next. ``
 turns this off.
 """
 
-from __future__ import annotations
-
 import os
 import weakref
 from collections.abc import Mapping

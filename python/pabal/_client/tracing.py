@@ -1,7 +1,5 @@
 """OpenTelemetry's spans for sent and handled records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cache
@@ -40,7 +38,7 @@ class Received(Protocol):
 
 
 @contextmanager
-def processing(record: Received, *, group: GroupName | None = None) -> Iterator[Span]:
+def processing(record: Received, *, group: GroupName | None = None) -> "Iterator[Span]":
     """Continue the sender's trace within the block. ``run`` does this with ``tracing=True``.
 
     The span ``process TOPIC`` is a child of the sender's, and has a link to it.

@@ -1,7 +1,5 @@
 """The threads and tasks that share a producer take turns with its one transaction."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -35,7 +33,7 @@ class TransactionBusyError(RuntimeError):
 
 
 class _Turn(NamedTuple):
-    has_come: Future[None]
+    has_come: "Future[None]"
     worker: RunWorker | None
 
 

@@ -1,7 +1,5 @@
 """The console's script and style sheet, which are data of the package."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

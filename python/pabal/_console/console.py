@@ -1,7 +1,5 @@
 """The console as an object."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import closing

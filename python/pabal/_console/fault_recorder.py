@@ -1,7 +1,5 @@
 """The faults that were clicked, as a pytest function that repeats them."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

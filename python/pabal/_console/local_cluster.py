@@ -1,7 +1,5 @@
 """What the console needs of a `pabal.Cluster` for its faults, and what it can tell from one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 

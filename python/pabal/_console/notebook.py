@@ -4,8 +4,6 @@ A view is two outputs: a widget, and a still copy that the widget hides. A widge
 kernel; the still copy is what the saved notebook shows. Without anywidget it is the only output.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import logging
 import re

@@ -1,7 +1,5 @@
 """One rendering of a page: its address, and the readings that it shows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, urlencode

@@ -4,8 +4,6 @@ The token is sent as a header, never as a cookie, which other ports of the host 
 The script uses a header of its own, because a proxy may need ``Authorization`` for its login.
 """
 
-from __future__ import annotations
-
 import hmac
 import logging
 import math

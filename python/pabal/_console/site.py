@@ -3,8 +3,6 @@
 The server and the notebook's widget only carry these messages.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Mapping

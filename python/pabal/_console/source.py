@@ -1,7 +1,5 @@
 """The cluster that a console shows, and what the console keeps about it."""
 
-from __future__ import annotations
-
 import copy
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence

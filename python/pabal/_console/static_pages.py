@@ -1,7 +1,5 @@
 """Pages as they are at one moment, without script, links or buttons: for files and notebooks."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor

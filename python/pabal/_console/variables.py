@@ -1,7 +1,5 @@
 """The names that the user's own variables give to things, for the Python that pages show."""
 
-from __future__ import annotations
-
 import sys
 
 __all__ = ["variable_of"]

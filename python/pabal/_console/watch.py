@@ -3,8 +3,6 @@
 Each subject has a thread for as long as a page shows it. A console without a viewer is idle.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

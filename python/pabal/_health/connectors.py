@@ -1,7 +1,5 @@
 """Finds the groups of connect workers by their topics, and the connectors that do not copy."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any

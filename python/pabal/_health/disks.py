@@ -1,7 +1,5 @@
 """The log directories of the brokers, and what the replicas in them hold."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import cached_property
 

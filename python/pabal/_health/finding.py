@@ -1,7 +1,5 @@
 """A finding, and the words that findings share."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from itertools import islice
 from typing import Literal, NamedTuple

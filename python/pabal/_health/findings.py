@@ -1,7 +1,5 @@
 """Finds what needs attention in the values that the other modules read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from datetime import timedelta
 from itertools import islice

@@ -1,7 +1,5 @@
 """Reads all groups with their members and their lag."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import replace
 

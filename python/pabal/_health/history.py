@@ -1,7 +1,5 @@
 """An hour of the lag of all groups, in bounded memory."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass

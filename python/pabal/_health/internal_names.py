@@ -1,7 +1,5 @@
 """Tells the topics in which brokers and services keep their state from those of users."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

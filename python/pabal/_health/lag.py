@@ -1,7 +1,5 @@
 """How far groups are behind, as values that say what they know and what they do not."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The brokers of a cluster, and where the replicas of its partitions are."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Findings on the folders that take space on a disk, but belong to no partition."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.display import size_text

@@ -1,7 +1,5 @@
 """Where the log of each partition starts and ends."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Finds the groups that have members, and yet do not keep up."""
 
-from __future__ import annotations
-
 from pabal._base.display import duration_text
 from pabal._health.finding import Finding, named
 from pabal._health.lag import Groups, GroupState, Rest, total_lag

@@ -1,7 +1,5 @@
 """Findings about readers: groups that fall behind or lose records, and what holds them back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.display import duration_text

@@ -1,7 +1,5 @@
 """Findings on replicas that have lost records, and on partitions that wait for a decision."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pabal._base.plurals import counted

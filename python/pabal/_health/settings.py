@@ -1,7 +1,5 @@
 """The few settings of topics and brokers that findings depend on, and the problems of links."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

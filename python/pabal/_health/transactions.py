@@ -1,7 +1,5 @@
 """The open transactions, and the partitions in which they hold back readers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A thread for each record would cost many times what deserializing it does. So th
 in the loop, raises `WouldBlock` if it lacks a schema, and is called again after the look-up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import ContextVar
 

@@ -1,7 +1,5 @@
 """Says where the report goes if a broker crashes in this process, and takes Python with it."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from contextlib import suppress

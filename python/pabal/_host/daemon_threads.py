@@ -1,7 +1,5 @@
 """Threads for calls that may hang."""
 
-from __future__ import annotations
-
 import math
 import queue
 import threading

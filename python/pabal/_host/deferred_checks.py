@@ -1,7 +1,5 @@
 """Checks that run when a test ends. The plugin imports this, so it loads no native code."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Makes files and their names survive a loss of power; the twin of ``cpp/os/write_back.h``."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -3,8 +3,6 @@
 The child's copies would keep ports and connections alive after the parent has closed them.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import weakref

@@ -1,7 +1,5 @@
 """Waits that let other greenlets work. Under gevent, a wait in native code stops them all."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable

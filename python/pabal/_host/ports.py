@@ -1,7 +1,5 @@
 """Chooses free ports, and keeps them for the servers that will listen on them."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Folders and files that only their user can read."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

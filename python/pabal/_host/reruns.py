@@ -10,8 +10,6 @@ client does not. A cluster whose port or folder is needed is closed first, or th
 Nothing is closed outside IPython.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

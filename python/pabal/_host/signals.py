@@ -4,8 +4,6 @@ A child has no run that a handler could end. And Python may never call the handl
 that another thread than the main one has forked, so that SIGTERM would not end it.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

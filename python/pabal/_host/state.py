@@ -1,7 +1,5 @@
 """The user's directory for background clusters and for the state of stream programs."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

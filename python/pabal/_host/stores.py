@@ -1,7 +1,5 @@
 """The places that files are written to: a folder of this machine, or an S3-compatible store."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

@@ -1,7 +1,5 @@
 """Sends requests to JSON interfaces: a schema registry, or an instance of a stream program."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Tokens and passwords: which of them a server accepts, and which one a client presents."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import os

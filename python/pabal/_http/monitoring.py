@@ -1,7 +1,5 @@
 """The port for Prometheus and for probes, which has no controls and needs no login."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

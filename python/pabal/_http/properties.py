@@ -4,8 +4,6 @@ A property that protects is honoured or refused. pabal's own, such as ``http.tok
 beside them, and take precedence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from typing import Any

@@ -1,7 +1,5 @@
 """The address at which browsers reach a server through a reverse proxy."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import NamedTuple

@@ -7,8 +7,6 @@ without a login or TLS so are requests for unknown host names (DNS rebinding).
 A port shows nobody more than the cluster would: see `lacks_login` and ``serves_private_cluster``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import json

@@ -1,7 +1,5 @@
 """The settings that protect an HTTP port, and with which clients reach it."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

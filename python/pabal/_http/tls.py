@@ -1,7 +1,5 @@
 """The TLS contexts of servers and clients, which follow the renewals of their files."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Numbers and UUIDs in binary form, as Java's producers write them for keys and counts."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from uuid import UUID

@@ -4,8 +4,6 @@ A key's *spelling* is all of its text except its values: its schema, or else its
 kinds of values. Keys of one spelling are compared as text, so only the others have to be parsed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress

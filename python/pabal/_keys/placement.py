@@ -4,8 +4,6 @@ This is the only place that does so. A fit is a guess: it may refuse a call or w
 new source or program may record it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import compress
 from math import exp, lgamma, log, log1p

@@ -4,8 +4,6 @@ After a key has been widened, as from ``int`` to ``bigint``, old and new keys ar
 After any other change, no reader can tell which new key replaces an old one.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Writers spell one key in different ways, such as ``1``, ``{"id":1}`` and ``{"id"
 a key choose its partition, and compaction compares them, so all writers of a topic have to agree.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ Writers spell the same key in different ways: ``1`` or ``{"id":1}``, ``{"id":1,"
 readers normalize keys with `_core.key_value`, which gives equal keys equal bytes.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import replace

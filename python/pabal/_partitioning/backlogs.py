@@ -1,7 +1,5 @@
 """Finds the groups that could read a key out of order if partitions were added now."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from contextlib import closing

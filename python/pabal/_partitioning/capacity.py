@@ -1,7 +1,5 @@
 """The traffic and the disk of each broker, by the controller's placement of replicas."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence

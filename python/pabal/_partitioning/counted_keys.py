@@ -1,7 +1,5 @@
 """Reads counted keys that are not a table, such as a dict or the result of ``value_counts()``."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The user's rows as columns, from whatever `pabal.Topic.write` takes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The keys that have different partitions in several placements."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """How evenly keys distribute records over partitions."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

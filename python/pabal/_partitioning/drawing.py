@@ -3,8 +3,6 @@
 A drawing is at most 600 pixels wide, so that a narrow window does not shrink its text.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

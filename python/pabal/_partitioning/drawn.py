@@ -1,7 +1,5 @@
 """What the results that a notebook shows as a drawing have in common."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a live topic shows about its keys: their partitioner, their order, and which would move."""
 
-from __future__ import annotations
-
 import html
 import math
 from collections import defaultdict

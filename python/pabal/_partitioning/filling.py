@@ -1,7 +1,5 @@
 """Which keys fill which partition: the numbers that the drawing of keys shows."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Continues the drawing of keys: a bar for each member and each broker, divided into partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from pabal._base.display import WARNING_COLOR, percent, size_text

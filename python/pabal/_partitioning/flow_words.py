@@ -1,7 +1,5 @@
 """The sentences about the members and the brokers that carry a topic's load."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Keeps labels readable in matplotlib, whose own font has no Korean, Japanese or Chinese."""
 
-from __future__ import annotations
-
 import importlib.util
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,7 +16,7 @@ _FAMILIES = (
 )
 
 
-def make_readable(axes: Axes) -> None:
+def make_readable(axes: "Axes") -> None:
     """Give the labels further fonts, for the letters that their own font lacks."""
     from matplotlib.font_manager import fontManager
     from matplotlib.text import Text

@@ -1,7 +1,5 @@
 """The keys that move when a topic gets more partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import compress

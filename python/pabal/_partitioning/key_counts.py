@@ -1,7 +1,5 @@
 """Counts the records of each key, so that every key is serialized and hashed only once."""
 
-from __future__ import annotations
-
 import sys
 import zlib
 from collections.abc import Callable, Iterable, Mapping, Sequence

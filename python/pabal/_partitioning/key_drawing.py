@@ -1,7 +1,5 @@
 """Draws which keys fill which partition: a bar for each, divided into its largest keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.display import WARNING_COLOR

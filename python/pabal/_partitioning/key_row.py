@@ -5,8 +5,6 @@ free room, after an arrowhead in the key's color. A key for whose label there is
 among the others, so color is never the only sign.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

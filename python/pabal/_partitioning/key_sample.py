@@ -5,8 +5,6 @@ the offsets that are nearest to them. So a topic that is sorted by key is estima
 stretch is left, the keys are counted exactly.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Takes the data of `pabal.explore`: keys, counts, a frame, a file or a topic."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The words in the drawing of keys: their names, their shares, and why a partition is full."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

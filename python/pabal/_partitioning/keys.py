@@ -1,7 +1,5 @@
 """Takes keys in the forms of `pabal.Topic.write`, and returns their bytes and partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, overload
 

@@ -1,7 +1,5 @@
 """Shortens texts for pictures, so that different texts keep different labels."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """The data that a picture shows for one partition, which it draws as a lane."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal

@@ -1,7 +1,5 @@
 """What the marks on records mean, for the still picture and the live one."""
 
-from __future__ import annotations
-
 from pabal._partitioning.lanes import Mark
 
 __all__ = ["MEANINGS"]

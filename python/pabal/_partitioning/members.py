@@ -1,7 +1,5 @@
 """Which member of a group reads which partition, by the assignors of the client and the broker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Literal, NamedTuple, get_args

@@ -1,7 +1,5 @@
 """The picture of records in partitions, and the ways to show it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """Gives counted keys their partitions: by a hash, by a function, or as a topic has them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat

@@ -1,7 +1,5 @@
 """Finds out what became of each record in a replica, by comparing its log with the leader's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Draws the logs of replicas under their brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pabal._base.display import WARNING_COLOR

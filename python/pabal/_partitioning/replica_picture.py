@@ -4,8 +4,6 @@ The brokers cannot be asked at one instant. So the high watermark is read first,
 and the leader's end last. A follower can then seem slightly behind, but never ahead.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import ExitStack, closing, suppress

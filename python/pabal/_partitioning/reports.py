@@ -1,7 +1,5 @@
 """Saves results as one HTML file that needs no other file."""
 
-from __future__ import annotations
-
 import base64
 import html
 import io

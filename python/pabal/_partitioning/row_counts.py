@@ -1,7 +1,5 @@
 """Counts the keys that columns of a frame, a file or a topic's values make."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Chooses offsets of a large topic, so that each partition keeps its weight."""
 
-from __future__ import annotations
-
 import math
 
 

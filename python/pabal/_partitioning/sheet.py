@@ -1,7 +1,5 @@
 """The frame of a drawing: a title, rows below each other, and notes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pabal._partitioning.labels import shortened

@@ -1,7 +1,5 @@
 """When a partition or a key counts as hot."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 __all__ = ["HOT", "MOST_HOT_KEYS", "is_hot_key", "skew_of"]

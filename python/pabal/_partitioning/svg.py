@@ -3,8 +3,6 @@
 Text has the color of the page and fills are translucent, so one drawing suits light and dark pages.
 """
 
-from __future__ import annotations
-
 import colorsys
 import html
 import zlib

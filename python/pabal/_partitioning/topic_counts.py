@@ -1,7 +1,5 @@
 """Counts the keys that a topic has in each partition, within a bound on memory."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress

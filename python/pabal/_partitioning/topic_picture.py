@@ -1,7 +1,5 @@
 """Reads what the picture of a topic shows. The cost is bounded, whatever the topic's size."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The newest records of a topic as a `Dataset`, within a bound on memory."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

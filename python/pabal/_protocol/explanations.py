@@ -1,7 +1,5 @@
 """Adds the likely cause to errors for which Kafka's protocol has only a code."""
 
-from __future__ import annotations
-
 from pabal.errors import OffsetNotAvailableError
 
 __all__ = ["with_cause"]

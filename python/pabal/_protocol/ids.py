@@ -1,7 +1,5 @@
 """The ids of clusters, topics and directories: 16 bytes, and the text that Kafka prints."""
 
-from __future__ import annotations
-
 import base64
 
 

@@ -1,7 +1,5 @@
 """The two options in ``$KAFKA_OPTS`` by which Kafka's installations name their files for logins."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 __all__ = ["JAAS_FILE", "KERBEROS_FILE", "java_option"]

@@ -1,7 +1,5 @@
 """The values of the option ``like_kafka``: True, False, or the release of Kafka to imitate."""
 
-from __future__ import annotations
-
 import re
 
 lazy from pabal.config import BROKER

@@ -3,8 +3,6 @@
 They stand apart from `descriptions`, whose many dataclasses are slow to import.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A position stands for one offset in each partition. For a time, that is the offs
 record with this timestamp or a later one. ``since`` includes its offset and ``until`` excludes it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress

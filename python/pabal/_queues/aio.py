@@ -1,7 +1,5 @@
 """The queue for asyncio, `pabal.aio.Queue`."""
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,7 +1,5 @@
 """Whether a share group has work left, which a worker cannot see in its own fetches."""
 
-from __future__ import annotations
-
 import logging
 
 from pabal import errors

@@ -1,7 +1,5 @@
 """What `pabal.Queue` and `pabal.aio.Queue` share: the member of the group, and its jobs."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

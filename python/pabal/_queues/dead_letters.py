@@ -1,7 +1,5 @@
 """What queues add to the dead letters of services: brokers write some of them (KIP-1191)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal import errors

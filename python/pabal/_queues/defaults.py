@@ -5,8 +5,6 @@ up all tries in a short outage, and then drops the jobs. The group's ``pabal.que
 what it got, as ``NAME=VALUE,...``, so that an argument can replace a default without a conflict.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Warns of jobs that retention has deleted, on brokers that do not tell a worker in its fetches."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 

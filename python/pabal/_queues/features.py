@@ -1,7 +1,5 @@
 """Whether the brokers have the features that a queue needs."""
 
-from __future__ import annotations
-
 from pabal import errors
 from pabal.admin._internal_topics.clients import Clients
 

@@ -5,8 +5,6 @@ of a program would then overrule each other at each start. The exceptions are th
 gives a group, which nobody has chosen.
 """
 
-from __future__ import annotations
-
 import logging
 import shlex
 from collections.abc import Collection, Mapping

@@ -4,8 +4,6 @@ A thread takes back the jobs that exceed their time and gives up those without a
 the worker's own thread may hang in a job, or run an event loop. It ends when there are no jobs.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

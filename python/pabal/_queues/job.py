@@ -1,7 +1,5 @@
 """A job: a record that one worker holds until it accepts, releases or rejects it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The queue: workers take jobs from the same partitions, one by one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import Self, Unpack

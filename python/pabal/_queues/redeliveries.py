@@ -4,8 +4,6 @@ A new leader knows nothing of its predecessor's locks. It delivers those jobs ag
 delivery count, while the old leader refuses the decisions on them.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 
 from pabal import _core

@@ -1,7 +1,5 @@
 """The settings of a group that decide when a job is given up. They may change while workers run."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Mapping

@@ -11,8 +11,6 @@ pace since the last fetch tells how much that is. Jobs that then wait behind a s
 Each worker takes them one after another in its `Turn`, without the run's lock.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress

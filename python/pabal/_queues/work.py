@@ -1,7 +1,5 @@
 """A queue within a run: it takes jobs, watches their time, and settles them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The columns that sources announce, so that a program can read the topic of an empty table."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

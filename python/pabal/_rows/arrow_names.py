@@ -8,8 +8,6 @@
 This module does not need pyarrow.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

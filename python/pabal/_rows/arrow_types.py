@@ -1,7 +1,5 @@
 """Converts between the types of columns and those of Arrow. Importing this module needs pyarrow."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import SimpleNamespace

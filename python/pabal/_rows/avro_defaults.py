@@ -1,7 +1,5 @@
 """The one rule for the fields that an Avro record lacks, in filters, rows and frames."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Set
 from contextlib import suppress
 from functools import cached_property

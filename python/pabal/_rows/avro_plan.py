@@ -1,7 +1,5 @@
 """The type of an Avro schema, and the nodes by which the core turns its values into JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from contextlib import suppress
 from copy import deepcopy

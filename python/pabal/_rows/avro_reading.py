@@ -1,7 +1,5 @@
 """Reads the Avro of any producer as JSON data, spelled as in change records, with its types."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Mapping

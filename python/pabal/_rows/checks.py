@@ -1,7 +1,5 @@
 """Applies the rules of a class to rows that enter it, from records or from other columns."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Infers the types of values, and widens two types to one that holds the values of both."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ A function gets them as the last or first value of these classes, so they compar
 and they are infinite again when it returns them. A plain `date.max` stays 9999-12-31.
 """
 
-from __future__ import annotations
-
 from datetime import date, datetime
 
 __all__ = ["InfiniteDate", "InfiniteDatetime"]

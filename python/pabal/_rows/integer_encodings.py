@@ -1,7 +1,5 @@
 """Converts between the text of times and decimals and the integers that binary formats hold."""
 
-from __future__ import annotations
-
 import re
 from datetime import date
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Reads and writes JSON. A number keeps every digit from reading to writing."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -3,8 +3,6 @@
 Frames, filters, programs and sinks all learn this from `layout_of`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache

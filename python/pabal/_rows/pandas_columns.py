@@ -1,7 +1,5 @@
 """Turns Arrow's columns into those of pandas, without rounding a value. It needs pyarrow."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._base.libraries import library

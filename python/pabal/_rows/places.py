@@ -1,7 +1,5 @@
 """What the annotations and defaults of a user's classes declare about each part of a value."""
 
-from __future__ import annotations
-
 import copy
 import types
 import typing

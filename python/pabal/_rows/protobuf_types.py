@@ -1,7 +1,5 @@
 """The type of a Protobuf message, and its fields as Python's values."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Turns keys and values in the wire format of a schema registry into JSON."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Sequence
 from functools import cached_property, lru_cache

@@ -4,8 +4,6 @@ A row is checked once, where it enters its class. A validator may change values,
 made of checked columns must not pass through it again.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Infers the type of a topic's rows from some of its records, for readers that need it ahead."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import NamedTuple

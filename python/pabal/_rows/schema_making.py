@@ -5,8 +5,6 @@ values. Every field is a union with null, which gains a branch for a value that 
 such as the date ``infinity``. So a new schema reads the records of the one before.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import re

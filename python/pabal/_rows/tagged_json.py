@@ -4,8 +4,6 @@ What JSON lacks is an object ``{"$": [TAG, ...]}``. A class or container that th
 declares is stored by its place, so that it follows an edit of that code.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import enum

@@ -1,7 +1,5 @@
 """Finds out the columns and the key of a topic, from its records, the registry or its source."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Turns a record of any format into one of pabal's change records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from datetime import datetime
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Chooses the types of the columns of tables, by the names that they have in change records."""
 
-from __future__ import annotations
-
 import math
 import re
 from array import array

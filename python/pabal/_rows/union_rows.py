@@ -1,7 +1,5 @@
 """Converts rows of several classes, by sorting a batch by class and converting each part."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace

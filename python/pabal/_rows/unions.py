@@ -1,7 +1,5 @@
 """Finds the classes of a union such as ``Click | Purchase``, and what tells them apart."""
 
-from __future__ import annotations
-
 import types
 import typing
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ The core has a faster path for common records. It follows a plan that this modul
 schema, and leaves all other records to `Unwrapper.message`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from enum import IntEnum

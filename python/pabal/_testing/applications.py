@@ -1,7 +1,5 @@
 """The fixture ``pabal_application``, and its form for wider fixtures: child processes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Literal, NamedTuple

@@ -5,8 +5,6 @@ restored with Kafka's own operations instead of by replacing the cluster, so tha
 fixtures' topics and the clients that outlive a test stay valid.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Restores the topics and groups of fixtures in a shared cluster, and removes those of tests."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Removes the groups that the clients of a test left with the coordinators."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal import errors

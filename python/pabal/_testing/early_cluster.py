@@ -1,7 +1,5 @@
 """The cluster of ``pabal_env`` or ``pabal_port``, which starts before the first import."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Saves the console's pages for the clusters of a failed test."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Iterable

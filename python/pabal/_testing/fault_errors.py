@@ -1,7 +1,5 @@
 """What an exception in a round proves, by its classes and those of its causes."""
 
-from __future__ import annotations
-
 import dis
 import queue
 import sys

@@ -1,7 +1,5 @@
 """Runs a test without reporting it, with faults on every cluster that it uses."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Container, Generator, Iterator, Sequence
@@ -43,12 +41,12 @@ _OBSTACLES = {"crash_leader": "no leader was crashed", "add_instance": "a second
 class Run:
     """One run of a test: the faults and the seconds that it gets, and what came of it."""
 
-    steps: list[Step] = field(default_factory=list)
+    steps: "list[Step]" = field(default_factory=list)
     limit: float | None = None
     groups: Sequence[str] = ()  # The patterns of the application's groups, if it may stop.
     may_raise: Sequence[type[BaseException]] = ()
-    fired: list[Step] = field(default_factory=list)
-    requests: list[TracedRequest] = field(default_factory=list)
+    fired: "list[Step]" = field(default_factory=list)
+    requests: "list[TracedRequest]" = field(default_factory=list)
     is_log_complete: bool = True
     events: list[tuple[float, str]] = field(default_factory=list)  # Besides the requests.
     inspections: list[tuple[float, str]] = field(default_factory=list)  # Of topics, by the test.
@@ -56,7 +54,7 @@ class Run:
     is_behind: bool | None = None  # Whether one of `groups` has input left; None without any.
     is_cut_short: bool = False  # Whether the test has ended in the middle of a deployment.
     names: dict[int, str] = field(default_factory=dict)  # The children's names by process id.
-    applications: Applications | None = None
+    applications: "Applications | None" = None
     children_run: bool = False  # Whether there are children, and all outlast the test's body.
     child_has_quit: bool = False  # Whether a child has ended although the test did not stop it.
     brokers: float = math.inf  # Of the smallest cluster that got requests.
@@ -131,7 +129,7 @@ class _Listener:
             self._run.add_error(call.excinfo.value)
 
 
-def applications_of(item: pytest.Item) -> Applications | None:
+def applications_of(item: pytest.Item) -> "Applications | None":
     """Return the test's ``pabal_application``, which `getfixturevalue` may also add later."""
     return (getattr(item, "funcargs", None) or {}).get("pabal_application")
 

@@ -4,8 +4,6 @@ The rounds are not reported. After them the test runs once more in the usual way
 it has passed them all, and otherwise under the shortest faults that failed it.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, nullcontext, suppress

@@ -4,8 +4,6 @@ A test also misses records if its program has stopped, as it may after some faul
 has not committed their input, and has not told its caller that they are written.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Sequence

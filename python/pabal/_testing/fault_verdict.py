@@ -1,7 +1,5 @@
 """Runs the rounds of one marked test, and decides what they prove."""
 
-from __future__ import annotations
-
 import math
 import os
 import traceback

@@ -3,8 +3,6 @@
 Python only warns of this, and the test would pass without having checked anything.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterator
 from types import CoroutineType

@@ -1,7 +1,5 @@
 """Ends the body of a test that waits in vain, wherever it waits."""
 
-from __future__ import annotations
-
 import math
 import os
 import signal

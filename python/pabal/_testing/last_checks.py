@@ -5,8 +5,6 @@ only once it is committed, which the next call of the driver does. A fault with 
 that it has fired. Without these checks, the test would pass although it has proved nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

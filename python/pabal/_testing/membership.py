@@ -1,7 +1,5 @@
 """Takes the brokers that a test added out of its cluster, and restores the voters."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from pabal._client import requests

@@ -4,8 +4,6 @@ The log has the changes of every client, and reading its end costs the same howe
 groups earlier tests have left.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field

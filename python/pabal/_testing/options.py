@@ -1,7 +1,5 @@
 """The options of a test, from the ini file, the command line and its markers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

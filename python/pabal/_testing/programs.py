@@ -1,7 +1,5 @@
 """The threads and processes that wider fixtures have started, and that may run their services."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Collection, Hashable, Iterator

@@ -1,7 +1,5 @@
 """The release of Kafka that the markers of a test choose, or the several that they list."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import reduce
 

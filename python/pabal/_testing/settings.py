@@ -1,7 +1,5 @@
 """The settings that tests can change in a running cluster: how to read them and set them back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The clusters that tests share: which one a test gets, and when it is restored."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import math

@@ -1,7 +1,5 @@
 """A topic as a fixture left it, which can be created again with the same records."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Mapping
 from contextlib import suppress

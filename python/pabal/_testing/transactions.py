@@ -4,8 +4,6 @@ An open transaction blocks committed reads. Aborting it fences its producer, whi
 treat as a fatal error.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The administrator's client for asyncio, `pabal.aio.Admin`."""
 
-from __future__ import annotations
-
 import functools
 import sys
 from collections.abc import Callable, Coroutine

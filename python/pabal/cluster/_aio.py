@@ -1,7 +1,5 @@
 """`Cluster.aio`: makes the clients for asyncio."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from pabal._base.arguments import GroupName, TopicName

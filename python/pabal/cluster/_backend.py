@@ -1,7 +1,5 @@
 """What `BaseCluster` and `Topic` need of a cluster, whether this process owns it or not."""
 
-from __future__ import annotations
-
 import os
 import weakref
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """`BaseCluster`: everything that a cluster can do through Kafka's protocol alone."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta

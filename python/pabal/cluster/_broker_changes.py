@@ -3,8 +3,6 @@
 It is kept in the cluster's directory, so that a cluster that is opened again has the same brokers.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`ConnectedCluster`: a cluster that runs elsewhere, with the methods of one that runs here."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from types import TracebackType
@@ -37,7 +35,7 @@ class ConnectedCluster(BaseCluster):
     AttributeError: Cluster.fail needs brokers that pabal.Cluster() has started; ...
     """
 
-    _backend: RemoteBackend
+    _backend: "RemoteBackend"
     _owned: type = object  # The class whose further members are refused by name.
 
     def __init__(

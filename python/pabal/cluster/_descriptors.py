@@ -1,7 +1,5 @@
 """Notices when a process has too few open files left for the brokers in it."""
 
-from __future__ import annotations
-
 import errno
 import logging
 import os

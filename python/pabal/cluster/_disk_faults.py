@@ -1,7 +1,5 @@
 """Empties a broker's disk or damages a record on it, so that users can watch the healing."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress

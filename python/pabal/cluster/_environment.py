@@ -1,7 +1,5 @@
 """The environment variables by which a program finds a cluster."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ partitions that its session implies. Brokers do count on arrival each request th
 so a row in the table of faults that skips all of them is a counter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from functools import partial

@@ -4,8 +4,6 @@ The cluster chooses these itself. ``config`` applies to all brokers alike, so it
 for a single broker; otherwise they are refused by name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path

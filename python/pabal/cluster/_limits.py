@@ -3,8 +3,6 @@
 Without that, a cluster that is opened again only to look would apply other limits to its records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

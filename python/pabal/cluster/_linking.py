@@ -1,7 +1,5 @@
 """A cluster as one end of a link."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The listeners of one broker, on ports that stay reserved while the broker is down."""
 
-from __future__ import annotations
-
 import errno
 import weakref
 from collections.abc import Iterable, Sequence

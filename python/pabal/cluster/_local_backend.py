@@ -1,7 +1,5 @@
 """The backend of a `pabal.Cluster`: what it owns, from its start to its end."""
 
-from __future__ import annotations
-
 import os
 import threading
 import warnings

@@ -1,7 +1,5 @@
 """`Partition`: the state of one partition, with the reading methods of its topic."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import astuple
 from typing import TYPE_CHECKING, Any, Protocol, Unpack
@@ -24,7 +22,7 @@ class _Topic(Protocol):
     def head(self, limit: int, where: Filter, **options: Unpack[HeadOptions]) -> Rows: ...
     def tail(self, limit: int, where: Filter, **options: Unpack[HeadOptions]) -> Rows: ...
     def count(self, where: Filter, **options: Unpack[ReadOptions]) -> int: ...
-    def to_polars(self, where: Filter, **options: Unpack[FrameOptions]) -> polars.DataFrame: ...
+    def to_polars(self, where: Filter, **options: Unpack[FrameOptions]) -> "polars.DataFrame": ...
     def to_pandas(self, where: Filter, **options: Unpack[FrameOptions]) -> Any: ...
     def to_arrow(self, where: Filter, **options: Unpack[FrameOptions]) -> Any: ...
 
@@ -63,7 +61,9 @@ class Partition(PartitionState):
         """Like `pabal.Topic.count`. It only looks at ``group=``, and commits nothing."""
         return self._topic.count(where, **self._own(options))
 
-    def to_polars(self, where: Filter = None, **options: Unpack[FrameOptions]) -> polars.DataFrame:
+    def to_polars(
+        self, where: Filter = None, **options: Unpack[FrameOptions]
+    ) -> "polars.DataFrame":
         """Like `pabal.Topic.to_polars`. With ``group=``, the end of that group's block commits."""
         return self._topic.to_polars(where, **self._own(options))
 

@@ -1,7 +1,5 @@
 """The racks of a cluster: which broker is in which, and a rack as an object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The backend of a `ConnectedCluster`, and of a `Topic` that was made from an address."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """`RemoteBroker`: a broker that this process can see, but not control."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

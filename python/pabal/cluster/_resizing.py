@@ -1,7 +1,5 @@
 """Adds, balances and removes the brokers and voters of a cluster, as `pabal.Cluster` documents."""
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 from collections.abc import Sequence

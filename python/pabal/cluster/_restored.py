@@ -1,7 +1,5 @@
 """Starts a cluster with the contents of a backup."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from copy import copy

@@ -1,7 +1,5 @@
 """Several timelines in one table and one picture."""
 
-from __future__ import annotations
-
 import os
 import statistics
 from collections import defaultdict
@@ -59,7 +57,7 @@ class Comparison:
             self._rows(), schema=_COLUMNS, orient="row", infer_schema_length=None
         )
 
-    def plot(self) -> Figure:
+    def plot(self) -> "Figure":
         """Draw the main figures, with a dot for each run, and all runs on one time axis.
 
         Needs matplotlib.

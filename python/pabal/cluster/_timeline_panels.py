@@ -58,7 +58,7 @@ def panels_of(courses: Courses) -> list[Panel]:
     return list(filter(is_shown, _PANELS))
 
 
-def draw_panel(axes: Axes, panel: Panel, courses: Courses) -> None:
+def draw_panel(axes: "Axes", panel: Panel, courses: Courses) -> None:
     """Draw a line for each run, in the color of its label. The first panel names the colors."""
     from matplotlib.lines import Line2D
 
@@ -87,7 +87,7 @@ def draw_panel(axes: Axes, panel: Panel, courses: Courses) -> None:
     tidy(axes)
 
 
-def tidy(axes: Axes) -> None:
+def tidy(axes: "Axes") -> None:
     """Remove the frame, and make the numbers small."""
     axes.spines[["top", "right"]].set_visible(False)
     axes.tick_params(labelsize=9)

@@ -1,7 +1,5 @@
 """The worker for asyncio, which users import as `pabal.aio.Worker`."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections.abc import Callable, Coroutine

@@ -3,8 +3,6 @@
 Keys and JSON values are Kafka Connect's. What pabal adds to a configuration is under ``"pabal"``.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 import json

@@ -1,7 +1,5 @@
 """What ``pabal connect run`` and the fixtures do with a worker, beyond its public methods."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal.connect._worker import Worker

@@ -1,7 +1,5 @@
 """The offsets of connectors: those of a source in a topic, those of a sink in its group."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """A simulation of the batches that producers make of records without keys."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Container, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Where the partitioners of several clients disagree, or two topics."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -113,7 +111,7 @@ class Comparison:
         """Share of the records that have such a key."""
         return self.differing_records / self._first.records if self.keys else 0.0
 
-    def plot(self, ax: Axes | None = None) -> Axes:
+    def plot(self, ax: "Axes | None" = None) -> "Axes":
         """Plot the partitions of the hottest keys. Needs matplotlib.
 
         A line joins the partitions of a key on which the partitioners disagree.

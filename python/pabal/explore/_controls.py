@@ -1,7 +1,5 @@
 """A drawing that follows its sliders, for notebooks."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Exercises that check themselves, for notebooks."""
 
-from __future__ import annotations
-
 import html
 from dataclasses import dataclass
 

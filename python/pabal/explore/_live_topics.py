@@ -1,7 +1,5 @@
 """`examine`: the keys of a topic that exists, or of one that is planned."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from inspect import signature

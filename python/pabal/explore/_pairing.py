@@ -1,7 +1,5 @@
 """Whether equal keys of two topics meet in the same partition, and at the same member."""
 
-from __future__ import annotations
-
 import heapq
 import json
 from collections.abc import Iterator, Mapping

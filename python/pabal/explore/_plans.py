@@ -1,7 +1,5 @@
 """Plans for a topic: the load of its partitions, consumers and brokers, and its growth."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Unpack
 

@@ -1,7 +1,5 @@
 """Predicts the picture of a topic from its keys, without a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date

@@ -1,7 +1,5 @@
 """A sketch with controls, for notebooks."""
 
-from __future__ import annotations
-
 from typing import Any, Unpack
 
 from pabal._base.arguments import TopicName

@@ -1,7 +1,5 @@
 """A consumer group to experiment with, which records when each partition had which reader."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 from itertools import cycle, pairwise
@@ -249,7 +247,7 @@ class TrialGroup(Connected):
             if old[:2] == new[:2]
         )
 
-    def plot(self, ax: Axes | None = None) -> Axes:
+    def plot(self, ax: "Axes | None" = None) -> "Axes":
         """Draw a lane for each partition, in the color of its reader. Needs matplotlib."""
         ownerships = self.ownerships
         partitions = sorted({*self._partitions, *(one[:2] for one in ownerships)})

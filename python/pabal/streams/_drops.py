@@ -1,7 +1,5 @@
 """The account of the rows that are missing from a program's results."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Deletes all records of a topic."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal._base.arguments import LOG_END

@@ -4,8 +4,6 @@ The core has 64-bit integers with a sign, and microseconds. Larger integers and 
 through it as their text, which has the same form in JSON.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

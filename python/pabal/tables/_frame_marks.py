@@ -4,8 +4,6 @@ It is a checksum of the frame's columns and types; the records of a small frame 
 Older records may also have a colon and a count, which readers ignore.
 """
 
-from __future__ import annotations
-
 import base64
 import zlib
 from collections.abc import Iterable, Iterator

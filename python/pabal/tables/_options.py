@@ -1,7 +1,5 @@
 """The options with which a topic is read and written."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeIs
@@ -39,19 +37,19 @@ class HeadOptions(TypedDict, total=False):
 
     partition: int | None
     partitions: Iterable[int] | None
-    since: Position | Mapping[int, int] | None
-    until: Position | Mapping[int, int] | None
+    since: "Position | Mapping[int, int] | None"
+    until: "Position | Mapping[int, int] | None"
     positions: MutableMapping[int, int] | None
-    group: GroupName | None
+    group: "GroupName | None"
     key: object
     latest: Latest
     unwrap: bool
     isolation_level: Literal["read_committed", "read_uncommitted"]
-    registry: str | RegistryClient | None
-    key_deserializer: Deserializer | Format | None
-    value_deserializer: Deserializer | Format | None
+    registry: "str | RegistryClient | None"
+    key_deserializer: "Deserializer | Format | None"
+    value_deserializer: "Deserializer | Format | None"
     on_error: Literal["raise", "skip"]
-    timeout: Duration
+    timeout: "Duration"
 
 
 class ReadOptions(HeadOptions, total=False):
@@ -165,11 +163,11 @@ class WaitOptions(TypedDict, total=False):
     key: object
     unwrap: bool
     partition: int | None
-    since: Position | None
+    since: "Position | None"
     isolation_level: Literal["read_committed", "read_uncommitted"]
-    registry: str | RegistryClient | None
-    key_deserializer: Deserializer | Format | None
-    value_deserializer: Deserializer | Format | None
+    registry: "str | RegistryClient | None"
+    key_deserializer: "Deserializer | Format | None"
+    value_deserializer: "Deserializer | Format | None"
     on_error: Literal["raise", "skip"]
 
 
@@ -195,7 +193,7 @@ class FileOptions(TypedDict, total=False):
     totals: Literal["skip", "keep"]
 
 
-def is_of_polars(where: object) -> TypeIs[polars.Expr]:
+def is_of_polars(where: object) -> "TypeIs[polars.Expr]":
     """Return whether a filter is an expression of Polars, without importing Polars."""
     return isinstance(where, getattr(sys.modules.get("polars"), "Expr", ()))
 

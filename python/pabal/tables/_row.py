@@ -1,7 +1,5 @@
 """A decoded record, and the names of its columns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The headers of a row, which can be looked up by name."""
 
-from __future__ import annotations
-
 from typing import SupportsIndex, overload
 
 __all__ = ["RowHeaders"]

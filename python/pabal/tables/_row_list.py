@@ -1,7 +1,5 @@
 """Lists of decoded records, which display as tables and convert to frames."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, SupportsIndex, Unpack, overload
@@ -50,7 +48,7 @@ class Rows(list[Row]):
         """The value of each record."""
         return [row.value for row in self]
 
-    def to_polars(self, **options: Unpack[ColumnOptions]) -> polars.DataFrame:
+    def to_polars(self, **options: Unpack[ColumnOptions]) -> "polars.DataFrame":
         """These rows in their order, with the columns and types of `pabal.Topic.to_polars`.
 
         It does not read the topic again, so an empty list has no columns for fields.

@@ -1,7 +1,5 @@
 """The settings of a topic as a mapping that reads from the brokers and writes to them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """A request with a field that no version has is refused before it is sent."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

@@ -1,7 +1,5 @@
 """A default that defeats a first lesson is logged once, with a remedy that works."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

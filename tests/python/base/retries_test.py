@@ -1,7 +1,5 @@
 """The pauses between attempts, and what a time-out says."""
 
-from __future__ import annotations
-
 import random
 from types import SimpleNamespace
 

@@ -3,8 +3,6 @@
 `make check-image` checks the image itself.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What a learner is shown in a shell, in a report and in a notebook, also with Korean text."""
 
-from __future__ import annotations
-
 import gzip
 import re
 import shlex

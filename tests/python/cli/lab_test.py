@@ -1,7 +1,5 @@
 """``pabal lab`` copies the notebooks, keeps the user's files, and hands over to JupyterLab."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """``--like-kafka`` takes a release, and leaves any other word to the command."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

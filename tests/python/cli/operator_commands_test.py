@@ -1,7 +1,5 @@
 """The commands for brokers, log directories, the quorum and features, in both spellings."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """``pabal kafka-reassign-partitions``. The expected output is that of Kafka 4.4's tool."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections import Counter

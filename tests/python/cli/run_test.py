@@ -1,7 +1,5 @@
 """`pabal run` gives a command a cluster, stands in for it, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Tasks share the clients for asyncio, and may be cancelled at any ``await``."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Iterator

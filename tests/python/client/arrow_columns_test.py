@@ -1,7 +1,5 @@
 """`Producer.send_arrow` takes text, bytes and times in every layout, and names other types."""
 
-from __future__ import annotations
-
 import re
 import uuid
 from datetime import date

@@ -3,8 +3,6 @@
 Its plan, in JSON, says how it is written, how it misbehaves, and how and when it ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """However a copying service ends, its group has committed only what was copied, and gets on."""
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess

@@ -1,7 +1,5 @@
 """Open clients follow what this process does to a topic of its cluster, without a wait."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator

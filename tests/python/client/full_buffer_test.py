@@ -1,7 +1,5 @@
 """A producer whose buffer has no room for the next record sends its batches without lingering."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """A member gets on after faults of its group, and says what has happened."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """What is fetched, handed out and finished: a model, and the limits of prefetching."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 import random

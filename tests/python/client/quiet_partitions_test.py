@@ -1,7 +1,5 @@
 """A consumer works only on the partitions that change, and overlooks none of them."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import random

@@ -1,7 +1,5 @@
 """Consumer.read ends at the right place, skips nothing, and raises when it makes no progress."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterable

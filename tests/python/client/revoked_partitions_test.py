@@ -1,7 +1,5 @@
 """A consumer returns no record of a partition after it has given the partition up."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

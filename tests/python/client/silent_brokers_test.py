@@ -1,7 +1,5 @@
 """Clients leave a broker that hangs, and wait for a broker that is only slow."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

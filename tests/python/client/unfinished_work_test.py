@@ -1,7 +1,5 @@
 """A consumer does not commit the record at which the user's code has failed."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Callable, Generator, Iterator

@@ -1,7 +1,5 @@
 """A client that cannot reach a broker names the broker, its address and the cause."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Uses pabal while ``bsd_rules.cc`` is preloaded. The arguments name the checks to run."""
 
-from __future__ import annotations
-
 import errno
 import resource
 import socket

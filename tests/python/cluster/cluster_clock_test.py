@@ -1,7 +1,5 @@
 """The timestamps of records that are sent after the clock of a cluster was moved."""
 
-from __future__ import annotations
-
 import time
 
 import pyarrow as pa

@@ -1,7 +1,5 @@
 """The ports, ids and directories of a cluster: given by the user, or refused by name."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from unittest import mock

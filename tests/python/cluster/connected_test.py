@@ -1,7 +1,5 @@
 """A script moves to a running cluster by changing one line."""
 
-from __future__ import annotations
-
 import gc
 import inspect
 import os

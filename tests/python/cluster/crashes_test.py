@@ -1,7 +1,5 @@
 """A crash leaves evidence, and leaves the program's own signal handlers in force."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """A forked child neither keeps nor disturbs what pabal has opened in its parent."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal

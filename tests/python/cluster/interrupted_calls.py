@@ -5,8 +5,6 @@ The calls may wait for an hour, so a call that ignores the signal hangs.
     interrupted_calls.py ROLE...
 """
 
-from __future__ import annotations
-
 import contextlib
 import faulthandler
 import logging

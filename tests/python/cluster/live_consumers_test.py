@@ -1,7 +1,5 @@
 """An advance of the clock leaves a running consumer the offsets that real time would leave it."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import struct

@@ -1,7 +1,5 @@
 """What macOS does differently, with stand-ins for its sockets and its file system."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -4,8 +4,6 @@ The methods are taken from the classes, so new ones join by themselves. A requir
 its argument by its name; one that `Scene.arguments` does not know gets None.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect

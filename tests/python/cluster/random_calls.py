@@ -6,8 +6,6 @@ exits in the middle of its last round. The seed chooses the calls, but not how t
     random_calls.py [--seed N] [--minutes M] [--verbose]
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import faulthandler

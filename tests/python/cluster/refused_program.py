@@ -4,8 +4,6 @@ The arguments are the function, the number of calls that fail in a row, and the 
 calls that are tried. ``refusing_system.cc`` must be preloaded. It prints how each use ended.
 """
 
-from __future__ import annotations
-
 import ctypes
 import faulthandler
 import itertools

@@ -1,7 +1,5 @@
 """pabal shares descriptors and threads with its host program, and survives a lack of them."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

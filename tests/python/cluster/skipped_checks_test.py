@@ -1,7 +1,5 @@
 """An advance of the clock skips periodic checks, and leaves what running all of them leaves."""
 
-from __future__ import annotations
-
 import random
 import re
 import threading

@@ -1,7 +1,5 @@
 """No order of calls crashes or hangs the process, and Ctrl-C ends each wait."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

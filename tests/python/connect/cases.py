@@ -1,7 +1,5 @@
 """Parameters of tests, of which some run only in ``make check-exhaustive``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import pytest

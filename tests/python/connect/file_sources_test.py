@@ -1,7 +1,5 @@
 """`CsvSource` and `JsonLinesSource` on files as people save, change and move them."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import sqlite3

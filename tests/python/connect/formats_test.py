@@ -1,7 +1,5 @@
 """Every type through every format, and what a program learns about a topic."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The worker gets PostgreSQL's changes in groups, which must equal the single records."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A value of a user's connector comes back as it was stored, or storing it fails."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """`MysqlSource` keeps a copy equal where the binary log lacks rows, or says that it cannot."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Which files and code the clients of REST, and the writers of a group's topic, may use."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The protection of a worker's ports, and connectors that use a protected registry."""
 
-from __future__ import annotations
-
 import json
 import logging
 import subprocess

@@ -1,7 +1,5 @@
 """`PostgresSource` does no harm to its database, and accepts only what it can follow."""
 
-from __future__ import annotations
-
 import os
 import signal
 

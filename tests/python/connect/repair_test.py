@@ -1,7 +1,5 @@
 """A table is repaired by a snapshot that is compared with its topic, or is named as a problem."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

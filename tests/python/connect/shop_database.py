@@ -1,7 +1,5 @@
 """A database of PostgreSQL whose tables a worker copies into SQLite."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections import Counter
 from contextlib import closing

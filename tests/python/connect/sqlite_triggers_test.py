@@ -1,7 +1,5 @@
 """`SqliteSource` beside the triggers, indexes and migrations of an application."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import random

@@ -1,7 +1,5 @@
 """Kafka's transforms and Python's, for any connector."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """`Connectors.verify` and ``pabal connect verify``."""
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3

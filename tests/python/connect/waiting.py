@@ -1,7 +1,5 @@
 """Waits for what takes seconds, such as the start of a worker's process or a task's report."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

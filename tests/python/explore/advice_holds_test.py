@@ -1,7 +1,5 @@
 """Advice holds on other data than it was computed from. The oracle shares no code with it."""
 
-from __future__ import annotations
-
 import heapq
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The figures of `advise` equal those of a plain queue, for seeded traffic."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 from datetime import timedelta

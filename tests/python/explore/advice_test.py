@@ -1,7 +1,5 @@
 """What `advise` recommends and refuses, for frames, files and topics, and its replay."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

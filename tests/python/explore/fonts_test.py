@@ -1,7 +1,5 @@
 """Korean labels are readable. matplotlib warns of a missing glyph, which fails a test."""
 
-from __future__ import annotations
-
 import io
 
 import matplotlib

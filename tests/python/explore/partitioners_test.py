@@ -1,7 +1,5 @@
 """`pabal.explore` predicts the partitions that real clients choose, for keys in every form."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

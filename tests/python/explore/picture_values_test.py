@@ -1,7 +1,5 @@
 """A picture is a value that programs compare and read, besides a drawing."""
 
-from __future__ import annotations
-
 import pabal
 from pabal.explore import Lane, Replica
 

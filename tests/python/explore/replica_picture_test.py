@@ -1,7 +1,5 @@
 """The picture of replicas shows each broker's own log, as its files have it, also in a failure."""
 
-from __future__ import annotations
-
 import random
 from xml.etree import ElementTree
 

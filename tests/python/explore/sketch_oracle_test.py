@@ -1,7 +1,5 @@
 """Sketches and their sliders agree with real producers and groups."""
 
-from __future__ import annotations
-
 import random
 from typing import get_args
 from xml.etree import ElementTree

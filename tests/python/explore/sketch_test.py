@@ -1,7 +1,5 @@
 """Sketches, their sliders, counted keys and exercises, all without a broker."""
 
-from __future__ import annotations
-
 import pickle
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """The picture of a topic agrees with what a consumer reads, and with the sketch of its keys."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """`explore.TrialGroup` records what rebalances do to each partition."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """What the check advises when its view may come from a sick broker."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pabal

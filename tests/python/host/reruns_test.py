@@ -1,7 +1,5 @@
 """A cell that runs again closes what it replaces, and nothing that the user still holds."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Logins and TLS of the HTTP server and its client, and the settings that describe them."""
 
-from __future__ import annotations
-
 import logging
 import os
 import pickle

@@ -1,7 +1,5 @@
 """`examine` and ``pabal topic keys`` foretell what adding partitions really does."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """`explore`, `partition_for` and `write` give a key the same bytes."""
 
-from __future__ import annotations
-
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Admin and Group with share groups, on pabal and on Apache Kafka."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

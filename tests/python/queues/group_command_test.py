@@ -1,7 +1,5 @@
 """``pabal group`` with share groups, on pabal and on Apache Kafka."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """The JSON reader and writer of `pabal._rows`."""
 
-from __future__ import annotations
-
 import copy
 import math
 import pickle

@@ -1,7 +1,5 @@
 """Windows by the calendar and in time zones."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise

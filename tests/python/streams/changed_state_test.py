@@ -1,7 +1,5 @@
 """Checks that state goes on when classes gain fields, and when texts become types of their own."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Aggregates that collect values: top N, lists, quantiles and distinct values."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from random import Random
 

@@ -1,7 +1,5 @@
 """No row disappears unseen: it is counted, logged and sent to the dead letters."""
 
-from __future__ import annotations
-
 import logging
 import re
 import threading

@@ -1,7 +1,5 @@
 """Decimals against Python's, and what Polars cannot check of dates, zones and overflows."""
 
-from __future__ import annotations
-
 import decimal
 import json
 import operator

@@ -1,7 +1,5 @@
 """The time to live of aggregates and tables."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tables that are joined on a foreign key and aggregated, compared with the query in SQLite."""
 
-from __future__ import annotations
-
 import json
 import random
 import sqlite3

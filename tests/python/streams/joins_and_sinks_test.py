@@ -1,7 +1,5 @@
 """Bounds and nulls in joins, and what sinks write: deletions, topics and headers."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The queries of docs/examples/nexmark.py, compared with SQL in DuckDB."""
 
-from __future__ import annotations
-
 import doctest
 import json
 import re

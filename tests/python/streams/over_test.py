@@ -1,7 +1,5 @@
 """Expressions that see other rows, and sliding windows, compared with Polars."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from random import Random
 

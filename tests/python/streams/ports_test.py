@@ -1,7 +1,5 @@
 """The ports of an instance: protected, turned off, or only for metrics."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A program with more tasks than one beat wakes, most of which rest."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Random rows, and a run of a program on them with random batches, commits and crashes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from random import Random

@@ -1,7 +1,5 @@
 """Makes state classes at random, and describes their objects in full."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import enum

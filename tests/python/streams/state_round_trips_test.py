@@ -1,7 +1,5 @@
 """A function sees the state that its last call left, or that call fails."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import math

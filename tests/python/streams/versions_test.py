@@ -1,7 +1,5 @@
 """A look-up in a table that is made of others finds the row of its time, live and in a replay."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Round robin goes on from one `write` to the next."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """A wrong guess gets an error with the right line, and each such line is right."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import inspect

@@ -1,7 +1,5 @@
 """One idea has one keyword, which works wherever the idea does."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import re

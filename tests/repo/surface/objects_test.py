@@ -1,7 +1,5 @@
 """A topic, a group or a broker can stand for its name. `spellings_test.py` has the addresses."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable

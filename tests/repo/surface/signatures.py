@@ -1,7 +1,5 @@
 """The public signatures, for the tests of rules that hold for all of them."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import inspect

@@ -1,7 +1,5 @@
 """An address, a position, a duration and a serializer are written alike at every entry point."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import inspect

@@ -1,7 +1,5 @@
 """Each deletion and each change of settings, users or ACLs leaves one line with its client."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

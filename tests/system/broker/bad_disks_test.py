@@ -3,8 +3,6 @@
 recovery_page_test.py has the losses that need an operator.
 """
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

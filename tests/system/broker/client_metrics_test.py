@@ -1,7 +1,5 @@
 """The metrics that clients send to a broker (KIP-714), and how they appear on /metrics."""
 
-from __future__ import annotations
-
 import gzip
 import struct
 

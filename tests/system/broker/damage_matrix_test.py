@@ -3,8 +3,6 @@
 Each cell of the matrix is a partition, so that one restart tries them all.
 """
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import time

@@ -1,7 +1,5 @@
 """Replicas that move between the log directories of a broker."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Whatever has happened to a node's files, its dry run gives the verdict of its start."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

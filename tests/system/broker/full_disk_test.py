@@ -1,7 +1,5 @@
 """A server with a full disk hands its partitions over, can be started, and can delete a topic."""
 
-from __future__ import annotations
-
 import functools
 import shutil
 import time

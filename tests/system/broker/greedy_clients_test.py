@@ -1,7 +1,5 @@
 """Clients that use up memory or descriptors keep out neither other nodes nor probes."""
 
-from __future__ import annotations
-
 import resource
 import socket
 import struct

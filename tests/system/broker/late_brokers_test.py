@@ -1,7 +1,5 @@
 """The topics of the coordinators, when clients come before all brokers are there."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

@@ -1,7 +1,5 @@
 """`pabal-server --recover-quorum` brings a cluster back from one controller's disk."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

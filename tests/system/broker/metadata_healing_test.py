@@ -1,7 +1,5 @@
 """Servers whose copy of the metadata is lost or damaged."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Well-formed requests that no established client sends are answered, and the broker runs on."""
 
-from __future__ import annotations
-
 import pytest
 
 from pabal import Cluster

@@ -1,7 +1,5 @@
 """Fetches skip the partitions that have not changed, and still miss no change."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """/ready and the metrics of whole partitions, on which a rolling restart waits."""
 
-from __future__ import annotations
-
 import re
 
 import pabal

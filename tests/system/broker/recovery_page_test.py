@@ -1,7 +1,5 @@
 """Causes each loss of docs/guides/recovery.md on real servers, and types the page's commands."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """``pabal-server``: its arguments, and its properties files as people save them."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A topic that is deleted and undeleted gives librdkafka what it had acknowledged."""
 
-from __future__ import annotations
-
 import random
 import shutil
 

@@ -1,7 +1,5 @@
 """An unreadable block costs one segment of one replica, whoever meets it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator

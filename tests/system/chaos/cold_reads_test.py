@@ -1,7 +1,5 @@
 """While the disk has not answered a read of a backlog, the same shard serves other partitions."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -4,8 +4,6 @@ Delays of all kinds at once would only slow a server down. A window opens when o
 in one step, while the others run at full speed.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

@@ -6,8 +6,6 @@ pages in memory, and its device just stops completing writes. So the copy has wh
 device at one instant. A drive that also loses its cache is not modelled.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ One thread uses a topic, and its producer retries until each record is acknowled
 knows the outcome of every write.
 """
 
-from __future__ import annotations
-
 import random
 from contextlib import ExitStack
 

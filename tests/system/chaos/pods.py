@@ -4,8 +4,6 @@ Each start of a pod takes a new host of a virtual network, and the old one falls
 /etc/hosts stands for DNS, and can lag behind.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

@@ -1,7 +1,5 @@
 """A lone server loses its power under load, on a real file system. `make check-power` runs this."""
 
-from __future__ import annotations
-
 import os
 import random
 import threading

@@ -5,8 +5,6 @@ settings, the steps and the slow kinds of calls, but not the order of the thread
 PABAL_RACE_ROUNDS is the number of rounds, each of which takes about a minute.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

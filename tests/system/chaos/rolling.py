@@ -1,7 +1,5 @@
 """A rolling update of the manual's StatefulSet under stale DNS, while two producers write."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """While one of three real servers stays sick, clients resume and the metadata comes to rest."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Three servers with default timeouts on hosts of their own, and ways to make one of them sick."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Makes the calls of other processes on some files slow, by preloading `slow_disk.cc`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

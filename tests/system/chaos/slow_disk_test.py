@@ -1,7 +1,5 @@
 """Races that are brought about on purpose, by holding one call of a server to its disk."""
 
-from __future__ import annotations
-
 import re
 import resource
 import sys

@@ -4,8 +4,6 @@ Each success is a line `NAME INDEX BEGAN ENDED`, with nanoseconds of the monoton
 partition of `orders`, or of the coordinators' topics. A record's value is the time of its sending.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

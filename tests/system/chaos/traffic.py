@@ -1,7 +1,5 @@
 """Runs the steady clients, and tells from their reports whether they are being served."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

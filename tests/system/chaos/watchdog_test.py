@@ -1,7 +1,5 @@
 """A broker whose shard hangs in the kernel disconnects its clients, if others can serve them."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Groups of the consumer protocol (KIP-848) in the middle of a change."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

@@ -1,7 +1,5 @@
 """Clusters with old, new and lowered feature levels."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

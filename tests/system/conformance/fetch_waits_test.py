@@ -3,8 +3,6 @@
 Every fetch here may wait for an hour. So one that returns was answered because of its records.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Iterator

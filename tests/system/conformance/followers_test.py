@@ -1,7 +1,5 @@
 """What followers answer, and how they obey a throttle."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

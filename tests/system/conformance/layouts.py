@@ -1,7 +1,5 @@
 """Servers whose directories were formatted for a given release of Kafka."""
 
-from __future__ import annotations
-
 import struct
 import subprocess
 from pathlib import Path

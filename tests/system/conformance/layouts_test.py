@@ -1,7 +1,5 @@
 """Runs the scripts of ``apis_test.py`` with a separate controller, and at the lowest level."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

@@ -3,8 +3,6 @@
 Kafka's answers are stored and renewed as those of ``apis_test.py``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from itertools import islice

@@ -1,7 +1,5 @@
 """Moves between two log directories, beside Apache Kafka: its responses, tool and folders."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -4,8 +4,6 @@
 them again.
 """
 
-from __future__ import annotations
-
 import os
 from itertools import islice
 from pathlib import Path

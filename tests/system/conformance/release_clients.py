@@ -1,7 +1,5 @@
 """What real clients experience on a release of Kafka, or on its imitation."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sqlite3

@@ -3,8 +3,6 @@
 ``make check-releases`` runs the same tests on real brokers.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 from contextlib import nullcontext

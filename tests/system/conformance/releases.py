@@ -1,7 +1,5 @@
 """The releases of Apache Kafka that ``like_kafka`` imitates, and the requests that compare them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Which node's settings count when controllers and brokers have different files."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

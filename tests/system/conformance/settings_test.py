@@ -3,8 +3,6 @@
 The source shows this for all of them. Those that a few writes can show are also tried on a broker.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import time

@@ -3,8 +3,6 @@
 A turn ends with a stop or a kill, on a disk that has room or is full.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -3,8 +3,6 @@
 `make check-engines` installs Spark and runs these tests.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Follows docs/guides/migrating.md with its own commands. Only systemd is a stand-in."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """State that is written once and then left alone, so that no running client can hide its loss."""
 
-from __future__ import annotations
-
 from unittest.mock import patch
 
 from support import ledger

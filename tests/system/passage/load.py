@@ -1,7 +1,5 @@
 """Runs the clients of Load.java, and compares what they read with what was acknowledged."""
 
-from __future__ import annotations
-
 import subprocess
 import threading
 from collections import Counter

@@ -1,7 +1,5 @@
 """The settings of nodes and clients, with TLS, logins and ACLs or without them."""
 
-from __future__ import annotations
-
 from pabal._protocol.acls import Acl
 from pabal.cluster._certificates import CertificateAuthority
 from support.kdc import SERVICE

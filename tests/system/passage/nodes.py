@@ -1,7 +1,5 @@
 """A cluster in which Apache Kafka or pabal runs each node, on the same file and directories."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """pabal beside controllers of Kafka 3.9, which lack the newest versions of some requests."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import uuid

@@ -1,7 +1,5 @@
 """Replaces Kafka's nodes with pabal under load, one at a time, and goes back."""
 
-from __future__ import annotations
-
 import re
 import time
 from contextlib import ExitStack

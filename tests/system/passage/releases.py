@@ -1,7 +1,5 @@
 """Any release of Apache Kafka with KRaft, for nodes that each have a JVM of their own."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from support.kafka import DEPENDENCIES, VERSION, QuickKafka, install_jars

@@ -1,7 +1,5 @@
 """A cluster that Kafka 3.9 has migrated from ZooKeeper goes to pabal and back."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

@@ -1,7 +1,5 @@
 """Handshakes and logins of clients that have gone are left out, but their writes take effect."""
 
-from __future__ import annotations
-
 import re
 import socket
 import ssl

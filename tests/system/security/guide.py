@@ -1,7 +1,5 @@
 """Types the commands of docs/guides/three-servers.md on hosts that are namespaces."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

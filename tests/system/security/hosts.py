@@ -3,8 +3,6 @@
 They are connected only to each other, and vanish with all their processes when their shell ends.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import shlex

@@ -1,7 +1,5 @@
 """Running brokers and clients take over renewed certificates, unless those would lock them out."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import tempfile

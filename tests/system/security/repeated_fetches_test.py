@@ -1,7 +1,5 @@
 """A fetch without a session gets the same response as on a connection that never fetched."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import ExitStack

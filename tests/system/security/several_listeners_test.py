@@ -1,7 +1,5 @@
 """A secured `pabal.Cluster` with several listeners at once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

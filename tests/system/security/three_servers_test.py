@@ -1,7 +1,5 @@
 """Follows docs/guides/three-servers.md on hosts that are namespaces, with its own commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An authority, a broker's certificate from it, and clients that connect with TLS."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from typing import Any

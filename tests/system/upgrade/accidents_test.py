@@ -1,7 +1,5 @@
 """What a kill or a full disk leaves for Kafka, and what the exit status says about it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Upgrades three servers one at a time under load. PABAL_OLDER_SERVER names the older program."""
 
-from __future__ import annotations
-
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Adds the properties that Kafka's images provide, and a controller in place of ZooKeeper."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """Reads the listeners in a server's properties. The server itself reports malformed ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

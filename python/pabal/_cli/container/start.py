@@ -1,7 +1,5 @@
 """Starts ``pabal-server`` with the settings of a container's environment."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -3,8 +3,6 @@
 Any value may be a secret, so messages contain only names.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

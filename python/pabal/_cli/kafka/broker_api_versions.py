@@ -1,7 +1,5 @@
 """``pabal kafka-broker-api-versions``: prints the requests that each broker serves."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal._cli.kafka.tool import UNREACHABLE, add_command_config, connected, tool_parser

@@ -1,7 +1,5 @@
 """``pabal kafka-cluster``: prints a cluster's id and its nodes, or unregisters a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal._cli.kafka.tool import admin_settings, cluster_of, connected, tool_parser

@@ -1,7 +1,5 @@
 """``pabal kafka-console-share-consumer``: prints the records that it takes for a share group."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

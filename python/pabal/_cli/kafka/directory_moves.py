@@ -1,7 +1,5 @@
 """The part of ``kafka-reassign-partitions`` that moves replicas between log directories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

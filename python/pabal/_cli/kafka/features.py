@@ -1,7 +1,5 @@
 """``pabal kafka-features``: describes, upgrades, downgrades and disables features."""
 
-from __future__ import annotations
-
 import sys
 from argparse import Namespace
 from collections.abc import Sequence

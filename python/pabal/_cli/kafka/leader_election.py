@@ -1,7 +1,5 @@
 """``pabal kafka-leader-election``: elects preferred or unclean leaders (KIP-460)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal._cli.kafka import java

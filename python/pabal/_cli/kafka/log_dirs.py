@@ -1,7 +1,5 @@
 """``pabal kafka-log-dirs``: prints the log directories of brokers and their replicas as JSON."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """``pabal kafka-metadata-quorum``: describes the metadata quorum, and changes its voters."""
 
-from __future__ import annotations
-
 import json
 import re
 from argparse import Namespace

@@ -1,7 +1,5 @@
 """The JSON files in which Kafka's tools take a list of partitions or topics."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

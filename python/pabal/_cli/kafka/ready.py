@@ -1,7 +1,5 @@
 """``pabal kafka-ready``: waits for brokers, as ``cub kafka-ready`` does in Confluent's images."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal._base.arguments import INT32

@@ -1,7 +1,5 @@
 """``pabal kafka-reassign-partitions``: plans, starts and cancels moves of replicas (KIP-455)."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

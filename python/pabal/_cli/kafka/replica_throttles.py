@@ -1,7 +1,5 @@
 """The settings with which ``kafka-reassign-partitions`` limits the rate of its moves (KIP-73)."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping
 

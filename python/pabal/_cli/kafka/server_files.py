@@ -1,7 +1,5 @@
 """What tools on a server's machine read from its ``server.properties`` and ``meta.properties``."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

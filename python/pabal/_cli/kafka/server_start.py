@@ -1,7 +1,5 @@
 """``pabal kafka-server-start``: runs ``pabal-server``, which takes the same arguments."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """``pabal kafka-share-groups``: lists, describes, resets and deletes share groups."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The tables of ``pabal kafka-share-groups``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """``pabal kafka-storage``: makes cluster ids, and formats and describes log directories."""
 
-from __future__ import annotations
-
 import subprocess
 from argparse import Namespace
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The consumer for asyncio, `pabal.aio.Consumer`."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

@@ -4,8 +4,6 @@ Those that wait for brokers are generators of `Steps`, so that the blocking cons
 asyncio can share them.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import re

@@ -1,7 +1,5 @@
 """Feeds a consumer's records to `run`, which reports itself when each record is finished."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import NamedTuple

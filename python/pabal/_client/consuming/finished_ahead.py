@@ -3,8 +3,6 @@
 This is a stored format; ``docs/decisions/0061-a-run-commits-one-offset.md`` describes it.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import string

@@ -11,8 +11,6 @@ its partitions. A step that fails in the core, as in a deserializer, leaves its 
 records.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import threading
@@ -98,7 +96,9 @@ class _Work(NamedTuple):
     holder: weakref.ref[Holder]
     worker: Worker
     watch: LoopWatch
-    polled: PolledRecords | None = None  # That of `POLLS` is `Holders.polled`, which the core sets.
+    polled: "PolledRecords | None" = (
+        None  # That of `POLLS` is `Holders.polled`, which the core sets.
+    )
 
 
 class Holders:

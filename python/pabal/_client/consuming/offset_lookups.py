@@ -1,7 +1,5 @@
 """A consumer's requests for the offsets of times and of the ends of logs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

@@ -4,8 +4,6 @@ The records that a loop has stopped short of stay unfinished when the consumer c
 exception in a loop, all do, because the program may have only collected the earlier ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from typing import Any, SupportsIndex

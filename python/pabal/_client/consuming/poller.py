@@ -5,8 +5,6 @@ goes through this module is a *full step*. While no work is due, the poller give
 *permit*, with which `_core.Reader` serves the same reader again without calling Python.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -4,8 +4,6 @@ Positions tell when a partition is finished, not records: its last offsets may b
 aborted records, or to records that compaction has removed.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from typing import Any

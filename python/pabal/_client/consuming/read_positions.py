@@ -1,7 +1,5 @@
 """A consumer's positions, and which of them its group does not have yet."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple

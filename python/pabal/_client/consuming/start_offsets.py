@@ -4,8 +4,6 @@ Its `Subscription` starts it at the end of the log. A read or a run that stops a
 nothing there, and so moves it to the first record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pabal import _core

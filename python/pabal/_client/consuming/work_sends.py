@@ -1,7 +1,5 @@
 """The records that the work on a consumer's records has sent. Automatic commits wait for them."""
 
-from __future__ import annotations
-
 import weakref
 from contextvars import ContextVar
 

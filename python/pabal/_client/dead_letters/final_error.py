@@ -1,7 +1,5 @@
 """The error after which a record is not tried again."""
 
-from __future__ import annotations
-
 
 class FinalError(Exception):
     """An error that another try would not change, such as a declined payment.

@@ -3,8 +3,6 @@
 Kafka has three sets of them, and pabal writes each where Kafka's tools expect it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Each letter gets a receipt in the topic ``TOPIC.redriven``, in the transaction t
 committed offset would not do, because it expires and the letters do not.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The topics for dead letters: their names, and the settings with which they keep every letter."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from contextlib import suppress

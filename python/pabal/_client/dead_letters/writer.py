@@ -1,7 +1,5 @@
 """Writes the dead letters of services and queues. Programs and connectors use their producers."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The producer for asyncio, `pabal.aio.Producer`."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import math

@@ -1,7 +1,5 @@
 """Sends a producer's records from an event loop, and turns their deliveries into its futures."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import weakref

@@ -3,8 +3,6 @@
 The core computes them, with the same code as for a producer.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable
 from typing import Any, get_args, overload

@@ -5,8 +5,6 @@ nobody waits for. So a state is set before the request that makes it true, and n
 than is certain.
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, MutableMapping
 from typing import Literal

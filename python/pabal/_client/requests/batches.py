@@ -1,7 +1,5 @@
 """Fetches batches as they are stored, with the producers and markers that a consumer hides."""
 
-from __future__ import annotations
-
 from pabal._client.requests import topics
 from pabal._client.requests.client import Client
 from pabal._client.requests.counting import FETCH

@@ -1,7 +1,5 @@
 """The connections to a cluster, and how long requests on them may take."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import count

@@ -1,7 +1,5 @@
 """Describes a cluster's brokers and controllers, and manages its feature levels."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from pabal import errors

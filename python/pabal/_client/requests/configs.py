@@ -4,8 +4,6 @@
 or empty for the defaults of all brokers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from pabal import errors

@@ -4,8 +4,6 @@ Offsets also number transaction markers, aborted records and what compaction has
 difference of two is only an upper bound. Counting needs the headers of batches, and rarely more.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping

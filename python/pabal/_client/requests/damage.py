@@ -1,7 +1,5 @@
 """Reads what the replicas of a partition hold, and gives up the records that none has intact."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pabal import errors

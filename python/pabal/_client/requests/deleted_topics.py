@@ -4,8 +4,6 @@ Each kept replica has a note on how its partition stood. These notes decide whic
 complete, and become the request that creates the topic again.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

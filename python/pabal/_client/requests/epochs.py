@@ -4,8 +4,6 @@ A link keeps the leader epoch of a copy far above its source's. So a fail-over i
 epochs of a log, which every user who may describe the topic can find, in all later copies too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Creates a topic that may exist already."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Iterator, Mapping, Sequence

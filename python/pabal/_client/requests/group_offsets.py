@@ -5,8 +5,6 @@ To the other requests, brokers answer as if such a group did not exist. `read`, 
 work for a group of any type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cache
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Lists, describes and deletes groups of all types, and removes their members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

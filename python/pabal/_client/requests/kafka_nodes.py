@@ -1,7 +1,5 @@
 """Finds the nodes that run Apache Kafka in a cluster that pabal is taking over."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ It is the number of records in a group's topics that lie after its committed off
 without a committed offset, that is all of them. Markers and aborted records are no lag.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Finds offsets in the logs of partitions, and deletes the records before them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import cache
 from operator import itemgetter

@@ -4,8 +4,6 @@ The brokers allow it, as Kafka's do, and so do Kafka's tools. But groups would l
 and a registry would give the ids of its schemas to other schemas.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Describes the metadata quorum, and changes its voters (KIP-853)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """The connection of a `pabal.Topic` or `pabal.Group` that was made from an address."""
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads the end of one replica's own log, whether that replica leads, follows or is cut off."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal import errors

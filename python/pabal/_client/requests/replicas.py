@@ -1,7 +1,5 @@
 """Elects leaders, and moves replicas between brokers and between log directories."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The outcome of a request about many subjects, and what all responses have in common."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from typing import Any

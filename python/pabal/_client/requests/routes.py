@@ -1,7 +1,5 @@
 """Finds the broker that answers a request: a given one, a coordinator, or a partition's leader."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Manages ACLs, users, quotas and delegation tokens. `pabal.Admin` describes the arguments."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Sends requests: to the right broker, in its version, and again while an error may pass."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads and writes which records a share group has finished or is working on (KIP-932)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Logs once when a topic's settings will not do what they seem to ask for."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing, suppress
 

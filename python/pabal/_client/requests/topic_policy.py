@@ -1,7 +1,5 @@
 """Creates pabal's own topics on brokers whose policy limits the settings of topics (KIP-108)."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress

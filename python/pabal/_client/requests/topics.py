@@ -1,7 +1,5 @@
 """Creates, describes, enlarges and deletes topics."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Describes transactions and producers (KIP-664), and fences producers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from pabal import errors

@@ -1,7 +1,5 @@
 """The calls of a consumer's run: their arguments, their time, their sends and their outcomes."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections import deque

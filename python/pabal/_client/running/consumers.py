@@ -3,8 +3,6 @@
 Each consumer has a `ConsumerRuns`, so what only a run needs is imported when one begins.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Mapping
 from functools import partial

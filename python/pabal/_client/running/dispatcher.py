@@ -5,8 +5,6 @@ it. Workers go from one item to the next by themselves, and each wakes at most o
 function therefore runs on few threads, without a switch for each item.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """How often a record whose function has failed is tried, and how its error is shown."""
 
-from __future__ import annotations
-
 import traceback
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Python cannot interrupt a thread, so the call of a cancelled task goes on until 
 client is closed. Neither closing nor the exit of the program waits for such an abandoned call.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterator

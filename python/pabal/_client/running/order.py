@@ -12,8 +12,6 @@ while it is tried again whole, and is then split into single records. While some
 a retry, later records of their keys line up singly.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator

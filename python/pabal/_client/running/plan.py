@@ -1,7 +1,5 @@
 """The checked arguments of `pabal.Consumer.run`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple, Protocol, TypedDict
 

@@ -1,7 +1,5 @@
 """How far a consumer's run has come, for ``metrics()``."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """A consumer within a run: it takes records, says what is finished, and hands partitions over."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable, Collection

@@ -1,7 +1,5 @@
 """What a function has returned. Its call has succeeded only when that work is done too."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import AsyncGenerator, Coroutine, Generator
 from functools import lru_cache

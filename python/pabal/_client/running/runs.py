@@ -1,7 +1,5 @@
 """The caller's side of ``run``: it starts a dispatcher, waits for it, and passes signals on."""
 
-from __future__ import annotations
-
 import logging
 import signal
 import threading

@@ -1,7 +1,5 @@
 """The workers of a run whose function is a coroutine function."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable

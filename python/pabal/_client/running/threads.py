@@ -1,7 +1,5 @@
 """The workers of a run whose function is a plain one."""
 
-from __future__ import annotations
-
 import queue
 import threading
 from contextvars import copy_context

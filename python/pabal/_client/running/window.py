@@ -1,7 +1,5 @@
 """The records that a consumer's run has taken from one partition."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """What a run needs of a consumer or a queue, and of the user's function."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager

@@ -3,8 +3,6 @@
 None of these libraries is imported: if a value is theirs, the caller has imported it.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ for each spelling that other programs rely on: `SENT` for a producer, `STRICT` f
 serializer, `ROW` for `pabal.Topic.write`, and that of `to_json` for change records.
 """
 
-from __future__ import annotations
-
 import binascii
 import dataclasses
 import json

@@ -3,8 +3,6 @@
 They choose the key's partition, so they must never change.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._client.serializing.json_writing import to_text

@@ -1,7 +1,5 @@
 """What an object such as a dataclass, a model or a member of an enum stands for in a row."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 from collections.abc import Mapping

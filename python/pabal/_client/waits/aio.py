@@ -1,7 +1,5 @@
 """Turns a blocking wait into a coroutine. The plugin imports this, so it loads no native code."""
 
-from __future__ import annotations
-
 import inspect
 import threading
 from collections.abc import Callable, Coroutine, Iterator

@@ -1,7 +1,5 @@
 """The conditions that a group listens, and that it has committed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from typing import NamedTuple, Protocol

@@ -1,7 +1,5 @@
 """Which topics are the input of a group, and which of their records it has skipped."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The loop of every wait: it looks until a condition is met, and explains a time-out."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress

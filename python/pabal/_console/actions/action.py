@@ -1,7 +1,5 @@
 """What an action is: a function that a page can call, and the Python that does the same."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import string

@@ -1,7 +1,5 @@
 """Pauses, resumes and restarts connectors."""
 
-from __future__ import annotations
-
 from pabal._base import real_time
 from pabal._console.actions.action import Outcome, action
 from pabal._console.readings.rights import Right

@@ -1,7 +1,5 @@
 """The faults of a cluster in the console's own process."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 

@@ -1,7 +1,5 @@
 """Resets and deletes groups."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Sending records, downloading them, and ending a search."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from dataclasses import replace

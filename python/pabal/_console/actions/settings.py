@@ -1,7 +1,5 @@
 """Changes one setting of a topic or broker, and leaves the others as they are."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

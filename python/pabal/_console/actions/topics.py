@@ -1,7 +1,5 @@
 """Creates, enlarges, empties and deletes topics."""
 
-from __future__ import annotations
-
 from pabal import _core
 from pabal._base.arguments import topic_name, whole
 from pabal._base.plurals import counted

@@ -1,7 +1,5 @@
 """The buttons of a live picture. Those for brokers build on the console's."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from textwrap import indent

@@ -1,7 +1,5 @@
 """What the buttons of a live picture work on."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence

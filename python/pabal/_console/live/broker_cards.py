@@ -1,7 +1,5 @@
 """Draws the brokers, each with the logs of its replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._console.actions import faults

@@ -1,7 +1,5 @@
 """Says how a scene differs from the one before it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Draws the producer, and the groups with their consumers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.plurals import counted

@@ -1,7 +1,5 @@
 """The small parts of the page: buttons, choices and records."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal._base.display import text_width

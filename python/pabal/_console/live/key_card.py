@@ -1,7 +1,5 @@
 """Draws which keys fill which partition, with the buttons that choose another key."""
 
-from __future__ import annotations
-
 from xml.etree.ElementTree import fromstring
 
 from pabal._console.live import actions

@@ -1,7 +1,5 @@
 """`LivePicture`: what `pabal.Topic.live` returns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import islice

@@ -1,7 +1,5 @@
 """Follows how full all partitions are, and which keys fill the fullest."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 

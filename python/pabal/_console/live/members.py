@@ -1,7 +1,5 @@
 """The picture's own consumers. They read slowly and commit by hand, so that both can be watched."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

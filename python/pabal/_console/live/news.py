@@ -1,7 +1,5 @@
 """The sentences that say what has happened."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

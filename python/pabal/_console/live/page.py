@@ -1,7 +1,5 @@
 """Draws a scene: what has happened, and below it the path of a record from left to right."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.plurals import counted

@@ -1,7 +1,5 @@
 """The user's own rows, as the records that the picture's producer sends one after the other."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence

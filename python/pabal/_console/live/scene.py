@@ -4,8 +4,6 @@ Commits are read first, then the consumers' positions, and the logs last. So no 
 of its partition, and a record that was acknowledged is in the leader's log unless it is lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

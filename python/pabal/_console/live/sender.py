@@ -1,7 +1,5 @@
 """The picture's producer, and what became of the records that it has sent."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

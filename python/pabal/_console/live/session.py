@@ -1,7 +1,5 @@
 """One output of a live picture, from its display to its end."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """Charts in SVG. They fill the width of their panel, and their text keeps its size."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Container, Mapping, Sequence
 from itertools import groupby

@@ -1,7 +1,5 @@
 """HTML and SVG as trees, in which whatever users wrote can only be text."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable
 from xml.etree.ElementTree import Element as Element

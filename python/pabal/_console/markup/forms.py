@@ -1,7 +1,5 @@
 """Buttons and forms. Those of an action show the Python that does the same."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The small parts of pages: links, badges, notices, figures, and values as text."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Literal

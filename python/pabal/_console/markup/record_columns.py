@@ -1,7 +1,5 @@
 """The fields of JSON objects as the columns of a list of records, spelled as they were written."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice

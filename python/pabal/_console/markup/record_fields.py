@@ -1,7 +1,5 @@
 """Keys, values and headers as the fields of a form, and back to exactly the same bytes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

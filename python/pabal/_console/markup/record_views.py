@@ -1,7 +1,5 @@
 """Keys and values as a page shows them. Nothing is converted: JSON is indented by its tokens."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

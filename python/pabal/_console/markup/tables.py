@@ -1,7 +1,5 @@
 """Tables that the server filters, sorts and pages, so that their size costs the browser nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any

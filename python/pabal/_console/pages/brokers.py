@@ -1,7 +1,5 @@
 """The brokers, the metadata quorum and the feature levels; a broker's directories and settings."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The connectors of all groups of workers, with their tasks and settings."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The buttons and panels for faults, if the cluster belongs to the console's process."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._console.actions import faults

@@ -1,7 +1,5 @@
 """What needs attention, each with one sentence on what to do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

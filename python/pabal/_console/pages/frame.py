@@ -1,7 +1,5 @@
 """What all pages have in common: the menu, the heading with its tabs, and the foot."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """What the pages of groups and topics share: lag as cells and charts, and a group's state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import nan
 

@@ -1,7 +1,5 @@
 """The reset of a group: first what it would read again or skip, then the button that does it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple

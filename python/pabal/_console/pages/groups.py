@@ -1,7 +1,5 @@
 """The list of groups, and one group with its lag, partitions and members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The groups with unread records of the keys that more partitions would move."""
 
-from __future__ import annotations
-
 from pabal._console.markup.elements import Child
 from pabal._console.markup.parts import empty, link, muted, notice
 from pabal._console.markup.tables import Column, table

@@ -1,7 +1,5 @@
 """What another number of partitions would do to the keys of a sample."""
 
-from __future__ import annotations
-
 from pabal._base.plurals import counted
 from pabal._client.settings import PartitionerName
 from pabal._console.markup.elements import Child, tag

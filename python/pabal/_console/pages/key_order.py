@@ -1,7 +1,5 @@
 """Whether each key lies in one partition, and which partitioner explains where the keys are."""
 
-from __future__ import annotations
-
 from pabal._base.display import percent
 from pabal._base.plurals import counted
 from pabal._client.settings import PartitionerName

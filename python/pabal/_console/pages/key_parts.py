@@ -1,7 +1,5 @@
 """What the panels about keys share: the sample as a subject, links to keys, and the chart."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A topic's keys: the sample, the skew and the hot keys."""
 
-from __future__ import annotations
-
 from pabal._base.display import size_text
 from pabal._base.plurals import counted
 from pabal._console.markup.charts import meter

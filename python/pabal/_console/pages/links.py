@@ -1,7 +1,5 @@
 """The links by which the cluster copies topics from others. The brokers ask the sources."""
 
-from __future__ import annotations
-
 from pabal._base.display import size_text
 from pabal._console.markup.elements import Child, tag
 from pabal._console.markup.parts import (

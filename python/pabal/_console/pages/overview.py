@@ -1,7 +1,5 @@
 """The first page: what needs attention, the picture, and what has just changed."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from pabal._console.actions.groups import group_address

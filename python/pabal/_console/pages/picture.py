@@ -1,7 +1,5 @@
 """The picture of a cluster: brokers are columns, topics are rows, and replicas are tiles."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The form that sends a new record, or an edited copy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal._client.dead_letters.headers import last_letter_in

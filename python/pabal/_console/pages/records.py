@@ -1,7 +1,5 @@
 """A topic's records: the newest, those that match a filter, or those that arrive."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from functools import partial

@@ -1,7 +1,5 @@
 """The subjects of the schema registry that the console was given, and their versions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Users, the rules of the access control lists, and quotas."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal import errors

@@ -1,7 +1,5 @@
 """The settings of a topic or broker: the changed ones first, and a form for one at a time."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Streams programs: their instances and lag from their groups, and their stores."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal._console.markup.elements import Child, tag

@@ -1,7 +1,5 @@
 """A topic: its figures, partitions and groups, and the forms that change and delete it."""
 
-from __future__ import annotations
-
 from pabal._base.display import size_text
 from pabal._client.requests.own_topics import keeper_of
 from pabal._console.actions.topics import add_partitions, clear_topic, delete_topic

@@ -1,7 +1,5 @@
 """The records, bytes and write rates of partitions, as far as the brokers have answered."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal._console.markup.elements import Child

@@ -1,7 +1,5 @@
 """What the pages of topics and brokers share: a topic's totals and state, and what is missing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 

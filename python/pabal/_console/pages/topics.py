@@ -1,7 +1,5 @@
 """The list of topics, and the form for a new one."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 from typing import NamedTuple

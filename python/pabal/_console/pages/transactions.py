@@ -1,7 +1,5 @@
 """The open transactions, and the readers that they hold back."""
 
-from __future__ import annotations
-
 from pabal._console.markup.elements import Child
 from pabal._console.markup.parts import NOTHING, badge, duration_text, link, muted, notice
 from pabal._console.markup.tables import Column, table

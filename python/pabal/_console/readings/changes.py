@@ -1,7 +1,5 @@
 """What has happened to a cluster, found by comparing one layout with the next."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """How a topic's producers encode and place their records, for the form that sends one."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple

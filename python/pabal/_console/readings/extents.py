@@ -1,7 +1,5 @@
 """The offsets that a topic holds now, which tell whether a view of its records is still true."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal._client import requests

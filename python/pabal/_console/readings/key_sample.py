@@ -1,7 +1,5 @@
 """Samples a topic's newest keys, so that each partition weighs as much as it is written to."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple
 

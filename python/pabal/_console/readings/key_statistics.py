@@ -1,7 +1,5 @@
 """What a sample says about keys: how often each occurs, where, and which hash put it there."""
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The addresses of their instances come from records, so the console never connects to them.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal._console.readings import subjects
@@ -23,7 +21,7 @@ __all__ = ["Program", "found_programs", "program"]
 class Program(NamedTuple):
     """The entries of a program's topic, including those of earlier versions."""
 
-    stores: list[StoreDescription]
+    stores: "list[StoreDescription]"
     topics: list[str]
     urls: list[str]
 

@@ -1,7 +1,5 @@
 """What a page of records asks for, as the parameters of its address."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The searches of a console. One runs while its page is open; the last results are kept."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Generator

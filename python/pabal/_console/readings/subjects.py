@@ -1,7 +1,5 @@
 """What the console watches of a cluster, and how often."""
 
-from __future__ import annotations
-
 from collections import deque
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Reads the connectors of a group of workers."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Callable, Collection, Generator, Mapping
@@ -21,7 +19,7 @@ _OF_SINKS = "connect-"  # The group of a sink has this prefix, as in Kafka Conne
 class WorkerGroup(NamedTuple):
     """The connectors of a group, and the settings of the one that was asked for."""
 
-    statuses: dict[str, ConnectorStatus]
+    statuses: "dict[str, ConnectorStatus]"
     settings: dict[str, Any]
 
 

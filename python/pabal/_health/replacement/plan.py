@@ -1,7 +1,5 @@
 """The obstacles to replacing the next node of a cluster, and the order of its nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal import _core

@@ -1,7 +1,5 @@
 """Findings on the settings of a Kafka, by the verdicts that pabal's server would give them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal import _core, config

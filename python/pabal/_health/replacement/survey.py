@@ -1,7 +1,5 @@
 """Reads what decides whether a Kafka can be replaced: releases, features and settings."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field

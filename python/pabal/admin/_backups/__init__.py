@@ -1,7 +1,5 @@
 """Backs up pabal or Apache Kafka to a folder or a bucket, and restores it with the same offsets."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from datetime import date, timedelta
 from typing import Unpack

@@ -1,7 +1,5 @@
 """Runs of consecutive batches, and the few batches that a restore has to write itself."""
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

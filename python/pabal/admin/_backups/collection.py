@@ -1,7 +1,5 @@
 """`Backups`: what can be done with backups without a cluster."""
 
-from __future__ import annotations
-
 import builtins
 import os
 from datetime import timedelta

@@ -4,8 +4,6 @@ The cut is a set of offsets in the logs of the transaction coordinators. A trans
 decided before it is in the backup, with the offsets that it commits. All others count as aborted.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Fills in what a run cannot read with what earlier backups have."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Reads how far the groups and queues of a cluster have got."""
 
-from __future__ import annotations
-
 from pabal import errors
 from pabal._client import requests as _requests
 from pabal._client.requests.group_offsets import GroupOffsets

@@ -1,7 +1,5 @@
 """Finds out whether a backup of everything lacks what the cluster's authorizer hides."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal import errors

@@ -3,8 +3,6 @@
 What was deleted or changed between them may be the very mistake that the restore is to undo.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from pabal._protocol.data_files.batches import batch_in

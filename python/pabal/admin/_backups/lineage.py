@@ -1,7 +1,5 @@
 """Decides whether a cluster continues a backup. Its id cannot tell: a replacement often has it."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal import errors

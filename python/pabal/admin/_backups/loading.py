@@ -1,7 +1,5 @@
 """Sends the batches of a backup to the leaders of topics that are being restored."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Keeps the stored chunks of each partition equal to its log, which may change while it is read."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections import Counter

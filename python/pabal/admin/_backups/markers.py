@@ -6,8 +6,6 @@ log. So it is enough to know how many of them had left their markers before the 
 sample of the logs' ends bounds that number from both sides, until the bounds meet.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Mapping

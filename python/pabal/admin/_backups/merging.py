@@ -1,7 +1,5 @@
 """Decides which small chunks of a partition are merged. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pabal.admin._backups.manifest import Chunk

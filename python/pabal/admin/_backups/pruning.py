@@ -1,7 +1,5 @@
 """Deletes old backups, unless they may be the last good copy."""
 
-from __future__ import annotations
-
 from pabal.admin._backups.manifest import Manifest
 from pabal.admin._backups.reports import BackupError, names_of
 from pabal.admin._backups.repository import Repository

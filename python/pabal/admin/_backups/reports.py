@@ -1,7 +1,5 @@
 """What a backup or a restore tells its caller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ No object is ever changed. A run stores its chunks under the number that it hope
 creates the manifest, which only one run can do. So there are no locks for a killed run to leave.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator

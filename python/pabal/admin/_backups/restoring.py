@@ -1,7 +1,5 @@
 """One run of a restore: chooses what to restore, and leads its topics through their steps."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Turns a backup into that of an earlier time, as far as the timestamps of its records allow."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import dropwhile

@@ -1,7 +1,5 @@
 """One run of a backup: copies the logs, cuts them, adds the settings, and stores the manifest."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress

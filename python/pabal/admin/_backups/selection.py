@@ -1,7 +1,5 @@
 """The topics and groups that a backup or a restore is about, chosen with the patterns of links."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from pabal import _core

@@ -1,7 +1,5 @@
 """The cluster that is backed up: its partitions, their offsets, and their batches as they are."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice

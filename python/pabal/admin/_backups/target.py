@@ -1,7 +1,5 @@
 """The cluster that a backup is restored into: its topics, groups and ACLs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial

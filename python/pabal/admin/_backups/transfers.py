@@ -1,7 +1,5 @@
 """Keeps several requests to a store in flight, within a budget of memory."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Evens out what a `Tally` counts, within each topic and over all, with few moves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Carries moves out: a few at a time, throttled, and without leaving anything behind."""
 
-from __future__ import annotations
-
 import time
 import warnings
 from collections import Counter, deque

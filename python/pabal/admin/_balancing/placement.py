@@ -1,7 +1,5 @@
 """The replicas of all partitions while a plan is made, with the counts that its goals need."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from functools import cached_property

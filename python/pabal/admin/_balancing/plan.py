@@ -1,7 +1,5 @@
 """A plan to balance a cluster, which can be looked at and then run."""
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections import Counter

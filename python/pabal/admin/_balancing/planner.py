@@ -5,8 +5,6 @@ broker that leaves; each partition spread over racks; no disk above `FULLEST`; e
 replicas, in each topic and over all; even bytes; even numbers of leaders.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Mapping
 from itertools import permutations

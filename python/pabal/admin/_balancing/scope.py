@@ -1,7 +1,5 @@
 """The topics that a plan may change."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Says which goals a plan misses, so that no cluster is called balanced that is not."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 

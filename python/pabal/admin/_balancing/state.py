@@ -1,7 +1,5 @@
 """Where the replicas of a cluster are, as plain values, and how that is read from its brokers."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The lists of throttled replicas begin with their earlier entries, followed by a 
 later run finds what a killed one has left behind.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping
 from contextlib import suppress

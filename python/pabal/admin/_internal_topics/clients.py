@@ -1,7 +1,5 @@
 """The clients of a worker, a registry or a stream program, all made from one set of settings."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any

@@ -6,8 +6,6 @@ down. In a new cluster, some may not have registered yet. So the caller first wa
 coordinator, which the cluster has only once enough of them have (KIP-115).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 

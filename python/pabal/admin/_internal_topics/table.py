@@ -1,7 +1,5 @@
 """A compacted topic as a table, which any number of threads and processes read and change."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@ ACLs change with the operator's rights, never with the brokers': otherwise the r
 link's settings, or control of its source, would grant every other right.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property

@@ -4,8 +4,6 @@ The brokers answer DescribeConfigs for the key ``pabal.link.status`` with entrie
 ``KEY=VALUE`` lines (cpp/links/status.cc). Asking also makes them look at their sources again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

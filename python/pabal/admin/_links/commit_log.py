@@ -12,8 +12,6 @@ this partition has the positions that belong to the results. Its values are JSON
 Commits write the last two (cpp/application/commit_log.cc), and a start writes the rest.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Finds what a link leaves behind although its copies have no lag."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Creates a link, or changes its source. The brokers try the source before anything is copied."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Undoes a fail-over whose source has stayed in production: the topics become copies again."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Makes the old source of topics that have failed over the copy of their new home."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack

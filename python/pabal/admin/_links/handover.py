@@ -1,7 +1,5 @@
 """Takes the ACLs along in a switch, and names what stays at the source."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal._base.real_time import monotonic

@@ -4,8 +4,6 @@ The brokers hold the login for the source, so they look there on the operator's 
 their last reading while the source is away (cpp/links/inventory.cc).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Tells from the brokers' answers how far a link is behind, and waits until it is not."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """A link between two clusters, as seen from the one that holds the copies."""
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Compares the records of a partition in two clusters, while both may compact and delete."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from hashlib import blake2b

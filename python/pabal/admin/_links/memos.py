@@ -3,8 +3,6 @@
 A set holds digests, so that thousands of members fit into one setting.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable
 from hashlib import blake2b

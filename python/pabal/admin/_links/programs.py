@@ -1,7 +1,5 @@
 """Moves Streams programs: sets their positions, and compares their commits with their results."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ The brokers copy which jobs are finished, but they cannot know what a source did
 asked it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from pabal import _core

@@ -1,7 +1,5 @@
 """Names the programs and sinks whose results outlast the records that a cut removes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from pabal._client import requests

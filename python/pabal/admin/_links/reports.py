@@ -1,7 +1,5 @@
 """What the operations of a link return, and how it is shown."""
 
-from __future__ import annotations
-
 import html
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Lets paused, stopped and deleted copies go on."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Says what a switch means for schema registries and for the sources of workers."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """One operation's connection to one of the two clusters of a link."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Sums up what the brokers know about a link."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal._client.requests import Client

@@ -1,7 +1,5 @@
 """The steps by which all that lies on top of the logs takes part in a switch."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from pabal.admin._links.programs import check_programs, move_programs

@@ -1,7 +1,5 @@
 """What the steps of a promotion and a fail-over are given, and what they report."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Moves the writes of topics to their copies: after a loss of the source, or as planned."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager

@@ -4,8 +4,6 @@ The log that has their ends is asked, because compaction keeps a marker for as l
 of its transaction. In a log that has aborted them, it leaves no trace of either.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Cuts the end off logs that a link is to overwrite, after saving the records there."""
 
-from __future__ import annotations
-
 import filecmp
 import json
 import os

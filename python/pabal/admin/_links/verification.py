@@ -1,7 +1,5 @@
 """Compares the topics of a link, their groups and their access rules with the source itself."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 

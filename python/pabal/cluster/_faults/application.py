@@ -1,7 +1,5 @@
 """An application in a child process, which a test or the search can kill and start again."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Self

@@ -1,7 +1,5 @@
 """Work that goes on while the test blocks, also in native code under gevent."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The requests that brokers serve: what selects each of them, and the errors that it can have."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from pabal import errors

@@ -3,8 +3,6 @@
 They note it when it happens, so it does not matter when or by whom a client was started.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading

@@ -1,7 +1,5 @@
 """Reports which requests the faults of a search have hit, and which they have not."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

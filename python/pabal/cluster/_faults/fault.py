@@ -1,7 +1,5 @@
 """A fault that is set: how often it fired, and its end."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from types import TracebackType

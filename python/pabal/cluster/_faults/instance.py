@@ -1,7 +1,5 @@
 """One start of an application: its process group, and what that owns in the cluster."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

@@ -1,7 +1,5 @@
 """What the clients of one cluster do during the body of a test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 Nothing here is imitated: the coordinators really rebalance, move and abort.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from typing import Protocol

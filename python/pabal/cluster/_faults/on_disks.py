@@ -1,7 +1,5 @@
 """Faults that slow and stall disks. `pabal.Cluster` documents them under the same names."""
 
-from __future__ import annotations
-
 import math
 
 from pabal._base.arguments import BrokerId

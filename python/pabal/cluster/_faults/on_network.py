@@ -1,7 +1,5 @@
 """Faults that cut and slow connections. `pabal.Cluster` documents them under the same names."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection
 from itertools import product

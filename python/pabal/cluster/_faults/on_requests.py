@@ -1,7 +1,5 @@
 """Faults that disturb single requests. `pabal.Cluster` documents them under the same names."""
 
-from __future__ import annotations
-
 import inspect
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Ends what a dead process has left with the coordinators, as their time-outs would much later."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The requests that applications have sent, as values and as a table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

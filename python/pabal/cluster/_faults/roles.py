@@ -6,8 +6,6 @@ there would duplicate input or repeat output, and blame a correct application. H
 process and from the way of the records, never from their code or from intervals.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections import Counter, defaultdict

@@ -6,8 +6,6 @@ the search tries one mishap at one place, and a *sweep* tries it at every place.
 mishap decides how early it is tried; see `Mishap`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Searches for faults under which a test fails, and makes their list as short as it can."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice, zip_longest

@@ -5,8 +5,6 @@ brokers answer the fetches of the first instance without records meanwhile. Hold
 would also hold the requests behind them, which the rebalance needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 

@@ -1,7 +1,5 @@
 """A call of a cluster's method as a value, which the search can make, print and simplify."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial

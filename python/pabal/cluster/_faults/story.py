@@ -1,7 +1,5 @@
 """Tells what happened in a round that failed, in a few lines of time."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Keeps the instances of one application running, as a container platform does."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The table of faults that the brokers of a cluster read, in a file that they all map."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """What faults need of their cluster, and the checks of their arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 
@@ -52,7 +50,7 @@ def is_selected(name: str | None, by: str | None) -> bool:
 class FaultTarget(Protocol):
     """A cluster whose brokers accept faults, in this process or in the background."""
 
-    fault_table: FaultTable
+    fault_table: "FaultTable"
     has_chosen_id: bool  # Then its single broker is also broker 0, whatever its ``node.id``.
 
     @property

@@ -1,7 +1,5 @@
 """The kinds of requests that the clients of a test send, and which of them faults have hit."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

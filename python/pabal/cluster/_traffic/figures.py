@@ -1,7 +1,5 @@
 """What a timeline has measured, as plain values."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 __all__ = ["Figures", "Measurement", "Place", "Sample"]

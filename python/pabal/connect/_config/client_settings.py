@@ -1,7 +1,5 @@
 """The client settings that a worker accepts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The files and the code that a connector may use if it comes from REST or from a group's topic."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

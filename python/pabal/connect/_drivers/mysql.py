@@ -1,7 +1,5 @@
 """Connections to MySQL and MariaDB."""
 
-from __future__ import annotations
-
 import ssl
 from functools import cache
 from typing import Any

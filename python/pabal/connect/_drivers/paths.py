@@ -1,7 +1,5 @@
 """The paths of databases that are files."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

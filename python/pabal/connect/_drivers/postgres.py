@@ -3,8 +3,6 @@
 Functions import psycopg themselves, so that a connector's class can be imported without it.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Any
 

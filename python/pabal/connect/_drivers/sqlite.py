@@ -1,7 +1,5 @@
 """The types of SQLite's columns."""
 
-from __future__ import annotations
-
 # SQLite's rules for the affinity of a declared type, in its order.
 _AFFINITIES = {
     "INT": "int64",

@@ -4,8 +4,6 @@ The rows with the old key are deleted first. A comparison that follows a crash w
 any more, and would take the table's rows for new ones. So a claim stores the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import MutableSet
 from functools import cached_property
 

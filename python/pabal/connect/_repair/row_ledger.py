@@ -4,8 +4,6 @@ A row is known by its *name*: its key, or without one the digest of its values. 
 key can have several copies.
 """
 
-from __future__ import annotations
-
 import marshal
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence

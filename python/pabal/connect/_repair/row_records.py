@@ -4,8 +4,6 @@ They may be in pabal's format or in Debezium's, after any transforms and convert
 are in pabal's format, have a key, and went through neither; their values need not be parsed.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import marshal

@@ -4,8 +4,6 @@ The topic is read into a `Ledger`. Each row of the snapshot is then crossed off 
 left over gets ordinary deletes, so every kind of reader ends up with the table as it is.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ These classes are the answers without a worker, as in ``check``: no topic exists
 `pabal.connect._tasks.source_topics` has those of a running task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

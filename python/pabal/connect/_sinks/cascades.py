@@ -5,8 +5,6 @@ its cascade would remove them. A database source sends the effects of its own ca
 changes are written with the foreign keys turned off, as a replica of the database would do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 

@@ -6,8 +6,6 @@ names columns, it has their values instead. Keys that are spelled differently bu
 value are one row, which gets the newest spelling. This module needs pyarrow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

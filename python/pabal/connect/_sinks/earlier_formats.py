@@ -5,8 +5,6 @@ its keys. Its offsets record this. It stops before the first record to which tha
 setting says what to do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from dataclasses import replace
 from itertools import groupby

@@ -1,7 +1,5 @@
 """What SQLite and DuckDB have in common: they cannot alter a key, so its table is made again."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

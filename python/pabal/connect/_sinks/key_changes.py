@@ -6,8 +6,6 @@ records of its topic are written. Records can only be late if a key has come bac
 had no row with the key in between, or if the source's clock has gone back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Chooses the columns for times with nanoseconds, which no table's type of times can hold."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Container
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """The table in which SQL sinks keep their offsets, in the same database as their rows."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple

@@ -5,8 +5,6 @@ tell which key is newer, and partitions are not read in step. So a table takes t
 whenever it is empty. Until then, a row with another key waits, unless a later record replaces it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """The records of a SQL sink's batch, read as changes of rows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, groupby

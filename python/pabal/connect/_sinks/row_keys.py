@@ -1,7 +1,5 @@
 """Reads the key of a plain record as the columns that identify its row in a SQL table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Commits the records of a SQL sink together with their offsets, and finds what keeps one out."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import KW_ONLY, dataclass

@@ -4,8 +4,6 @@ A database compares numbers and times by value. But SQLite holds them as text, a
 for some types, and the text ``1.0`` is another key than ``1.000``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pabal._rows.type_names import precision_and_scale

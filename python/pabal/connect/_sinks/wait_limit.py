@@ -1,7 +1,5 @@
 """How long a row waits for the rows of other partitions."""
 
-from __future__ import annotations
-
 from pabal._base.real_time import monotonic
 
 _QUIET_SECONDS = 10.0

@@ -16,8 +16,6 @@ The copier's fields of an offset are:
 - ``request``: the last `SnapshotRequest` that was taken.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Mapping
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field

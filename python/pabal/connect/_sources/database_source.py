@@ -1,7 +1,5 @@
 """The tables that a source reads from a database server, and their topics."""
 
-from __future__ import annotations
-
 import re
 from abc import abstractmethod
 from collections.abc import Generator, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Ends a snapshot that DDL waits for, because all of the application's queries wait behind that."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

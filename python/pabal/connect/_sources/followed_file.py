@@ -4,8 +4,6 @@ A checksum of the bytes that were read shows that a file has only grown. If they
 of the rows shows whether the same rows were saved in another way.
 """
 
-from __future__ import annotations
-
 import os
 import zlib
 from collections.abc import Callable, Generator, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The changes of a table that wait for the end of its snapshot, in a temporary file."""
 
-from __future__ import annotations
-
 import marshal
 import os
 import tempfile

@@ -3,8 +3,6 @@
 A source keeps such a doubt in its offset, and shows it as a problem until a request ends it.
 """
 
-from __future__ import annotations
-
 from pabal.connect._repair.table_topics import SnapshotRequest
 
 REMEDY = "run pabal connect verify --repair"

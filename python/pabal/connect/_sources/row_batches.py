@@ -4,8 +4,6 @@ The core takes whole blocks of lines, as it does for `Topic.write`. From the fir
 an irregular row, `FileRows.rows` finds out what to skip and what to reject.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The shape of a table: checksums that an offset keeps, to notice changes of the schema."""
 
-from __future__ import annotations
-
 import zlib
 from typing import NamedTuple
 

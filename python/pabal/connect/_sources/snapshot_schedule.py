@@ -1,7 +1,5 @@
 """The tables that need a snapshot, and when each gets its next attempt."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ The offset has the `Progress` of each file by its name, and the types of the top
 has a spelling and a partitioner too if the topic's keys had other ones than the source's own.
 """
 
-from __future__ import annotations
-
 import errno
 import fnmatch
 import math

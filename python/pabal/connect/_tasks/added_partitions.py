@@ -4,8 +4,6 @@ A key then goes on in another partition. So a record that an earlier number of p
 explain waits until no partition has a next record that it does explain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from operator import attrgetter

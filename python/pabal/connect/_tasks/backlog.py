@@ -1,7 +1,5 @@
 """Looks at the records that a sink has not written yet, also in the partitions of other tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Literal

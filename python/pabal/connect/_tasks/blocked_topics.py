@@ -1,7 +1,5 @@
 """The topics that a sink cannot write for now, while it goes on with the others."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ task. A topic stops if a record turns out to have been overtaken, or if its keys
 pabal's own sources and programs need none of this, because they delete the old keys themselves.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

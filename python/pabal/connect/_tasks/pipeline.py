@@ -1,7 +1,5 @@
 """The way of a source's record to its topic: the transforms, and then the converters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The batches of a sink's task, from the consumer to the sink."""
 
-from __future__ import annotations
-
 import contextlib
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence

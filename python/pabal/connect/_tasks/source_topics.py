@@ -1,7 +1,5 @@
 """The topics that a source's task writes: their creation, and its answers to `TableTopics`."""
 
-from __future__ import annotations
-
 import contextlib
 import zlib
 from collections.abc import Mapping, MutableSet, Sequence

@@ -1,7 +1,5 @@
 """Where a sink starts to read a partition. An offset belongs to a topic's id, not to its name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """What is equal for all spellings of a value, in change records and in the columns of copies."""
 
-from __future__ import annotations
-
 import base64
 import json
 import math

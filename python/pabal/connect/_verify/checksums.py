@@ -1,7 +1,5 @@
 """The checksums of a table's rows, by ranges of keys, in a temporary file of 16 bytes per row."""
 
-from __future__ import annotations
-
 import tempfile
 from array import array
 from collections import Counter

@@ -8,8 +8,6 @@ if it equals the table's, or one that the topic got meanwhile. Otherwise it is a
 the row has changed: then it is read again.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing

@@ -4,8 +4,6 @@ Python takes several times longer for the values of a row than for its line. Lin
 a value, so equal lines are equal rows. Where they differ, the values decide.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The source, the topic and the sink between a table and its copy."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress

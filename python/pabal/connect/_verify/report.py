@@ -1,7 +1,5 @@
 """What `Connectors.verify` has found."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, Literal
 

@@ -3,8 +3,6 @@
 Checksums are hashes of text: those of Python's numbers and tuples are too regular to be summed up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Reads whole copies in batches. Each scan is one statement, and so sees one state of its table."""
 
-from __future__ import annotations
-
 import sqlite3
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence

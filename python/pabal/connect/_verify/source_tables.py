@@ -1,7 +1,5 @@
 """The tables of database sources, read as the rows that their sinks would get."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field

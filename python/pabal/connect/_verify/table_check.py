@@ -1,7 +1,5 @@
 """The verification of one copy: its comparison, its repair, and the result."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack

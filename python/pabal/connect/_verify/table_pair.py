@@ -1,7 +1,5 @@
 """A table and its copy, with their rows in one form."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress

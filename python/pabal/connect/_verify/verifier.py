@@ -1,7 +1,5 @@
 """Finds out which sinks copy which tables, and has each copy examined."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """`advise` and its result. The parts that need NumPy and pyarrow are imported on first use."""
 
-from __future__ import annotations
-
 import os
 import re
 import textwrap
@@ -186,7 +184,7 @@ class Advice:
         What the figures rest on, and what was left out.
     """
 
-    def __init__(self, inquiry: Inquiry, report: Report, code: str) -> None:
+    def __init__(self, inquiry: "Inquiry", report: "Report", code: str) -> None:
         self._inquiry, self._report = inquiry, report
         best = None if inquiry.obstacle else inquiry.candidates[0]
         self.key: str | list[str] | None = best.pick.key if best else None

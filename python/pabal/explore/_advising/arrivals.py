@@ -1,7 +1,5 @@
 """When the rows arrive: by columns of times, at a rate, or all at once."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Draws an inquiry as SVG: all keys over the number of partitions, and one choice over time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import cycle

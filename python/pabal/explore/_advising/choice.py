@@ -5,8 +5,6 @@ The choice is the smallest number that meets it however the keys are hashed. It 
 beyond which records mostly wait for their own key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The traffic after the growth, by which a choice is judged."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any
 

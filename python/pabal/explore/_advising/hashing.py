@@ -1,7 +1,5 @@
 """Encodes and hashes the key of each row, as the user's producer would."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property

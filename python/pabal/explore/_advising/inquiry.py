@@ -1,7 +1,5 @@
 """Checks the arguments of `advise`, reads the data, and tries each key."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The columns to try as keys: those that the user names, or the plausible ones."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from itertools import chain, zip_longest
 from typing import Any

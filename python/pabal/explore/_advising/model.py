@@ -5,8 +5,6 @@ record unless records have weights. Multiplying the records of each key is the s
 the work.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple

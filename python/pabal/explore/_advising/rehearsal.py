@@ -3,8 +3,6 @@
 It knows nothing of the model: partitions come from the brokers, and times from the clock.
 """
 
-from __future__ import annotations
-
 import threading
 from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence

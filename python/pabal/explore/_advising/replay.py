@@ -1,7 +1,5 @@
 """Puts the records through real brokers, and sets the result beside the model's."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._base.display import progress_line

@@ -1,7 +1,5 @@
 """The values that `advise` and its replay return."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, field
 from pathlib import Path

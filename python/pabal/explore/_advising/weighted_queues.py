@@ -1,7 +1,5 @@
 """The queues of the model for records that take different times, which the core does not run."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._base.libraries import library

@@ -1,7 +1,5 @@
 """Words an `Advice`: the recommendation, the comparison of keys, and the assumptions."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Gives the fields of old Avro schemas the names that they have in a subject's latest schema."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from contextlib import suppress

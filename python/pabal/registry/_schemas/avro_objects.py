@@ -1,7 +1,5 @@
 """Reads the values of an Avro schema as fastavro does, in the core wherever that is possible."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Sequence
 from functools import cached_property

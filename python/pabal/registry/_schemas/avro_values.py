@@ -5,8 +5,6 @@ missing values. Checking a value for it takes as long as writing it here. So fas
 logical types, and chooses the branch of a union where several may fit.
 """
 
-from __future__ import annotations
-
 import io
 import struct
 from collections.abc import Callable, Collection, Mapping

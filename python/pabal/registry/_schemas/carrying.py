@@ -1,7 +1,5 @@
 """Carries a schema to another registry, with its earlier versions and its references."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from uuid import UUID
 

@@ -1,7 +1,5 @@
 """Encodes JSON and plain data by a registered schema, in Confluent's wire format."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Iterator, Mapping

@@ -3,8 +3,6 @@
 Records and clients still carry such ids, so they must stay unknown rather than mean other schemas.
 """
 
-from __future__ import annotations
-
 import secrets
 
 from pabal._base.arguments import INT32

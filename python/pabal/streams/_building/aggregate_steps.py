@@ -1,7 +1,5 @@
 """Adds the steps that aggregate the rows of groups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a program learns from a cluster about the topics that it reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

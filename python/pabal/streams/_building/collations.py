@@ -4,8 +4,6 @@ A program compares texts by their bytes, and computes with 64 bits. It knows nei
 the ranks of categories.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

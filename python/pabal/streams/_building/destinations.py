@@ -1,7 +1,5 @@
 """The topics of a sink that chooses one for each row."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Digests of what a program's steps compute, by which a start notices an edit."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Mapping

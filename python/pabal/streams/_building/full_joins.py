@@ -5,8 +5,6 @@ so these and other columns get a left join, merged with the right rows that have
 has another key, so the join of the keys remains for steps that need theirs.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

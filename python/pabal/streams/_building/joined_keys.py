@@ -4,8 +4,6 @@ Keys that a program does not declare are bytes. Those that would never equal the
 side are read as columns instead, or the join is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache

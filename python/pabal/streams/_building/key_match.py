@@ -1,7 +1,5 @@
 """What is known about the columns of a table that a join compares, and that table's key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

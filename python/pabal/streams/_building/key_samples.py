@@ -1,7 +1,5 @@
 """Tells from some of a topic's records how its keys are written, and how a source can read them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -6,8 +6,6 @@ be read later. After a change of the schema, a table therefore orders its update
 spellings are refused instead, because other writers' timestamps may be times of events.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace

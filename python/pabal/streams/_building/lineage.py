@@ -4,8 +4,6 @@ Names do not tell whether a column holds the key, because steps rename and overw
 origins prove it.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from pabal._rows.column_types import hidden

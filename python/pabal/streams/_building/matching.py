@@ -1,7 +1,5 @@
 """Joins two tables on columns that are not the key of the right one, by joins that are."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, NamedTuple
 

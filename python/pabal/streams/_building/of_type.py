@@ -1,7 +1,5 @@
 """Takes the rows of one class from a stream or table of several."""
 
-from __future__ import annotations
-
 from pabal._rows.row_types import row_type
 from pabal._rows.type_hints import shown
 from pabal._rows.unions import classes_of

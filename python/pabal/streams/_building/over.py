@@ -4,8 +4,6 @@ Each becomes aggregates over a frame of rows. A step of the kind "over" appends 
 and the rest of the expression reads them as columns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -4,8 +4,6 @@ A sum of no rows is 0 where SQL's is null, and a sum may pass through 0 while ro
 is a reason to fail a row.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from pabal.streams._building.lineage import columns_in, origin_of

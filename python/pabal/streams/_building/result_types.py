@@ -1,7 +1,5 @@
 """The types of a result's columns, with what the engine does not know about those it passes on."""
 
-from __future__ import annotations
-
 from pabal._rows.column_types import NULL, Columns, Type, list_of, structure_of
 from pabal._rows.layout import TYPES, Layout
 from pabal.streams._building.lineage import right_name

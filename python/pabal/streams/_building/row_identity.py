@@ -1,7 +1,5 @@
 """Tells what identifies the rows of a stream, where the keys of their records do not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

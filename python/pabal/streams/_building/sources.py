@@ -1,7 +1,5 @@
 """Turns the arguments of `Streams.stream` and `Streams.table` into the options of a source."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -52,7 +50,7 @@ class Reading:
     key: Key | None
     deserializer: Deserializer | None
     key_deserializer: Deserializer | None
-    registry: str | RegistryClient | None
+    registry: "str | RegistryClient | None"
     # For a source without a class, what the topic declares and what its records show.
     found: TopicTypes = dataclasses.field(default_factory=TopicTypes)
     inferred: Inferred | None = None

@@ -1,7 +1,5 @@
 """Names the state of steps over tables, where the usual name is taken or too long."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from dataclasses import replace

@@ -6,8 +6,6 @@ their partition. So decimals go on with their digits, and the other types need k
 have the usual spelling.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The steps of tables that are made of groups and look-ups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Asks for what only a program's author knows about time: the grace of windows, and zones."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finds the columns of each source on which the results of a program depend."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -4,8 +4,6 @@ The engine keeps bounds in UTC, on which stored keys and the later steps of prog
 lose the zone only on their way out, and not in a topic that already has them with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any

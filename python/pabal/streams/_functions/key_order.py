@@ -1,7 +1,5 @@
 """Stops a table before an update whose key has an older schema, or older types, than it reads."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Lets a source without a class read records whose columns differ from those that it knows."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

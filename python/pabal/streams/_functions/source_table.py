@@ -1,7 +1,5 @@
 """Stops a source when its table has another key, or has lost a column that its class needs."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 from collections.abc import Callable, Collection, Mapping, Set

@@ -1,7 +1,5 @@
 """Lets a source read Avro, JsonConverter, Debezium and keys of other formats."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
@@ -31,7 +29,7 @@ class Translation:
 
     topic: str
     reads_values: bool  # Otherwise it translates only keys.
-    registry: str | RegistryClient | None = None
+    registry: "str | RegistryClient | None" = None
     key_deserializer: Deserializer | None = None
     # The columns that the program has taken from the topic, if it declares none itself.
     known_columns: KnownColumns | None = None

@@ -4,8 +4,6 @@ It admits whoever may write to the program's topic. A caller makes up a token, a
 there during its first request. So the topic, its backups and its copies hold no secret.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import threading

@@ -1,7 +1,5 @@
 """What a start does with the partition that describes the program's commits; see `commit_log`."""
 
-from __future__ import annotations
-
 import json
 import logging
 from contextlib import suppress

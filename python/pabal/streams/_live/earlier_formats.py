@@ -5,8 +5,6 @@ behaviour. These are no edit. Where the records decide, those at both ends of a 
 for any other record, the running program names the same argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Set
 from contextlib import suppress
 from dataclasses import replace

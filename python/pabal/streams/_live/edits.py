@@ -1,7 +1,5 @@
 """Finds the results that an edit of a program has changed, and whether they can be recomputed."""
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

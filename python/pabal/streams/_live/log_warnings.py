@@ -1,7 +1,5 @@
 """Logs what a user who only waits for results would miss."""
 
-from __future__ import annotations
-
 import logging
 from datetime import datetime, timedelta
 

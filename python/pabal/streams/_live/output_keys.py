@@ -1,7 +1,5 @@
 """Lets the outputs of a new program spell and place keys as their topics have them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache, partial
 from typing import Any

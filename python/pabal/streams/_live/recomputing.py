@@ -6,8 +6,6 @@ records each step, so that a start that is killed is finished by the next one. S
 docs/decisions/0054-an-edited-report-starts-over.md.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import logging

@@ -1,7 +1,5 @@
 """Bytes that may not fit in memory."""
 
-from __future__ import annotations
-
 import contextlib
 import sqlite3
 from collections import defaultdict

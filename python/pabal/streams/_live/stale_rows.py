@@ -5,8 +5,6 @@ bucket at a time. All partitions share the buckets, because a key moves to anoth
 their number changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from typing import NamedTuple
 

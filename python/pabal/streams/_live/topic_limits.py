@@ -1,7 +1,5 @@
 """The settings of the users' topics that an instance has to follow."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 

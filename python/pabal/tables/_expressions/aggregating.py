@@ -1,7 +1,5 @@
 """The methods of `Expr` that aggregate the rows of a group."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Literal, get_args
 

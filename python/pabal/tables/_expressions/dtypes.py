@@ -1,7 +1,5 @@
 """Finds the column type for what `Expr.cast` is given: a class, a name, or a dtype of Polars."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal

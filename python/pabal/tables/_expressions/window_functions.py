@@ -1,7 +1,5 @@
 """The methods of `Expr` that let a row see other rows of its stream."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The ways in which spreadsheets write numbers, truth values and dates."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace

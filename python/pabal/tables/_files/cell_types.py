@@ -4,8 +4,6 @@ A column has a type only if every cell has the same spelling of it. Otherwise it
 changes nothing: so ``00501`` keeps its zeros, and ``01/02/2024`` is not guessed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat

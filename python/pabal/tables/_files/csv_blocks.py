@@ -4,8 +4,6 @@ The types and the rows are those of `CsvRows`, which still makes every decision:
 of each column, and converts the cells that are not in a standard spelling.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

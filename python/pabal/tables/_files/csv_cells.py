@@ -1,7 +1,5 @@
 """Splits the rows of a CSV file into cells."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Reads the rows of a CSV file, and tells them from what else spreadsheets put below a header."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import copy

@@ -1,7 +1,5 @@
 """Recognizes the rows of sums that spreadsheets put among the data."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterable

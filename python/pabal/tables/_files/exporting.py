@@ -3,8 +3,6 @@
 The rows wait in a temporary file until their columns and their order are known.
 """
 
-from __future__ import annotations
-
 import codecs
 import shutil
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@ A file is read twice: `FileRows.observe` gets all rows before the first one is w
 fit the whole file.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from abc import ABC, abstractmethod

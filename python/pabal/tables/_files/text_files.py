@@ -1,7 +1,5 @@
 """The records for a CSV or JSON file. Its syntax is checked before the first one is sent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from decimal import Decimal

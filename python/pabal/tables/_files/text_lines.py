@@ -3,8 +3,6 @@
 The file may be huge, a pipe, or still growing, so a reader knows its position in bytes.
 """
 
-from __future__ import annotations
-
 import codecs
 import gzip
 import re

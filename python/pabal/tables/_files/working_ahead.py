@@ -1,7 +1,5 @@
 """Spreads the parts of a large file over the processors."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future

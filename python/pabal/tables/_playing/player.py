@@ -1,7 +1,5 @@
 """A thread that sends records at a rate, or at their recorded pace."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

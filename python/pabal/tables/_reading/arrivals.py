@@ -1,7 +1,5 @@
 """The waits of a topic: one consumer follows it, so that no record is fetched or decoded twice."""
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter, deque
 from collections.abc import Callable, Coroutine, Mapping

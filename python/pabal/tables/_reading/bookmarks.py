@@ -1,7 +1,5 @@
 """The options ``group`` and ``positions``, which remember where the last read has ended."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from typing import Any, Self

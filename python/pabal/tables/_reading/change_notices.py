@@ -1,7 +1,5 @@
 """Logs when a result from change records may be incomplete, and which option corrects it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress

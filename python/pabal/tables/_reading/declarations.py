@@ -1,7 +1,5 @@
 """What the headers of a batch of records say about their fields."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial, reduce

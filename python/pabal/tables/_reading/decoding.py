@@ -1,7 +1,5 @@
 """Chooses the deserializer for each key and value, and handles the records that are refused."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable, Iterator, Set
 from contextlib import suppress

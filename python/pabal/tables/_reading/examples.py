@@ -1,7 +1,5 @@
 """Finds a few records that have all columns of a scan, without parsing the values of the others."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import closing
 

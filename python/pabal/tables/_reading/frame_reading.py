@@ -4,8 +4,6 @@ A late record may add a column, or widen one, as 2.5 does after integers. The re
 again, so that every value is checked against its final type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import closing
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Applies a Polars expression to the rows that a wait has read so far."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Literal
 
 from pabal._base.libraries import library
@@ -21,7 +19,7 @@ class HeldFilter:
     The error for a row that fits no frame is kept as ``misfit``, and the other rows are judged.
     """
 
-    def __init__(self, where: polars.Expr, on_error: Literal["raise", "skip"]) -> None:
+    def __init__(self, where: "polars.Expr", on_error: Literal["raise", "skip"]) -> None:
         self.fields = {name.removeprefix("value.") for name in where.meta.root_names()}
         self.failure: Exception | None = None
         self.misfit: SerializationError | None = None

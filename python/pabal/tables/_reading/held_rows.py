@@ -1,7 +1,5 @@
 """Rows in memory as the source of a frame, so that they get the same types as a topic's records."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Sequence
 from dataclasses import replace
 from itertools import chain

@@ -3,8 +3,6 @@
 The core reads every object. Python sees only those that it refuses, and widens the types for them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter, defaultdict

@@ -4,8 +4,6 @@ The core compares keys by their values. The topic is read again if a late record
 earlier keys mean, for example by declaring their type.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Turns the keys or the values of records into the columns of a frame."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Chooses rows with an expression of Polars, and lets the core drop records before that."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable
@@ -28,12 +26,14 @@ _COMPARISONS = {
 _MOST_DEPTH = 32
 
 
-def restrict(scan: Scan, positions: polars.DataFrame) -> None:
+def restrict(scan: Scan, positions: "polars.DataFrame") -> None:
     """Restrict a scan to the records with these values of ``partition`` and ``offset``."""
     scan.offsets = _core.OffsetSet(dict(positions.group_by("partition").agg("offset").iter_rows()))
 
 
-def within_limit(scan: Scan, positions: polars.DataFrame, matches: polars.Series) -> polars.Series:
+def within_limit(
+    scan: Scan, positions: "polars.DataFrame", matches: "polars.Series"
+) -> "polars.Series":
     """Return which matches are within the limit, which counts in the order of `Scan.rows`."""
     restrict(scan, positions.filter(matches))
     sizes: list[int] = []
@@ -44,7 +44,7 @@ def within_limit(scan: Scan, positions: polars.DataFrame, matches: polars.Series
     return matches & (offsets < stops)
 
 
-def precondition(predicate: polars.Expr, term_of: Callable[[str], Term | None]) -> Term | None:
+def precondition(predicate: "polars.Expr", term_of: Callable[[str], Term | None]) -> Term | None:
     """Return a condition that all matches meet, made of the comparisons with plain constants.
 
     Polars still judges what is left, so a part that is not understood only costs time.

@@ -1,7 +1,5 @@
 """Converts record batches to frames of Polars, which lacks some of Arrow's types."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

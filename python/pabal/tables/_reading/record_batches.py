@@ -1,7 +1,5 @@
 """Records as record batches, with the columns of `pabal.Consumer.poll_arrow`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from operator import attrgetter
 from typing import Any

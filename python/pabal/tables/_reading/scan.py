@@ -8,8 +8,6 @@ the newest offset of each key, and another one to return the records at these of
 Filters run in the core, in a `Sieve`, so that dropped records never become Python objects.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Turns a batch of Avro or Protobuf into JSON objects, without a Python object for each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 from contextlib import suppress
 from copy import copy

@@ -1,7 +1,5 @@
 """Lets a search take the filters that need rows or frames: functions, and Polars expressions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -44,7 +42,7 @@ def search_by_function(
 
 
 def search_by_polars(
-    topic: str, where: polars.Expr, arguments: dict[str, Any], admin: Callable[[], Client]
+    topic: str, where: "polars.Expr", arguments: dict[str, Any], admin: Callable[[], Client]
 ) -> Found:
     """Judge all records within the bounds first, since the expression may compare them."""
     from pabal.tables._reading.frame_reading import FrameReader  # It needs pyarrow.

@@ -4,8 +4,6 @@ Both state their columns before their first row. A first pass learns them from t
 new since the last query. If these declare their columns, it parses only a few `examples`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from threading import Lock

@@ -3,8 +3,6 @@
 A completed record keeps its format, so that it is read like any other.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What the core needs to know about a record to compare its fields by their types."""
 
-from __future__ import annotations
-
 import struct
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Turns keys and values in the wire format of a schema registry, or of brokers, into JSON."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from pabal._protocol.data_files import internal_records

@@ -1,7 +1,5 @@
 """Turns a Streams expression into a condition for single records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal

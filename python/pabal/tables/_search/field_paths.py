@@ -4,8 +4,6 @@ A row may show more than the JSON of its record: what a deserializer has made, o
 of a duration that Protobuf's JSON spells as ``"90s"``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import reduce
 from operator import getitem

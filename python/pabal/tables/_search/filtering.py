@@ -1,7 +1,5 @@
 """Polls a consumer, keeps the records that match, and counts what could not be judged."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from itertools import chain
 from typing import NamedTuple
@@ -50,7 +48,7 @@ class Sifted(NamedTuple):
 class RecordTest(NamedTuple):
     """A filter that Python judges. Unlike a user's function, it gets undecoded records."""
 
-    matches: Callable[[Record], bool]
+    matches: "Callable[[Record], bool]"
 
 
 class Findings(NamedTuple):

@@ -1,7 +1,5 @@
 """Follows a topic: waits for new records, also in partitions that are added."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The option ``key`` of every reader: finds a key by its value, however its writer spelled it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Parses a filter such as ``amount > 100 and "tea" in value``. The text is never run as code."""
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -1,7 +1,5 @@
 """Reads partitions in growing windows, forwards or backwards, and merges their matches by time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The keys or the values of records, as a filter sees them."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from pabal._client.serializing.object_contents import as_data

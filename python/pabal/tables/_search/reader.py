@@ -3,8 +3,6 @@
 It joins no group, commits nothing and creates no topic.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Generator, Iterable, Mapping
 from contextlib import ExitStack, closing

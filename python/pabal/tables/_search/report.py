@@ -1,7 +1,5 @@
 """What a search has read and found, and what it could not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal

@@ -1,7 +1,5 @@
 """Tells from its newest record whether a topic has a schema, when no registry can be asked."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any

@@ -8,8 +8,6 @@ have their name, index, pattern or operator as the term's value. As in Streams, 
 ``if_field`` is its first operand if the rows have the named field, and its second if they do not.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace

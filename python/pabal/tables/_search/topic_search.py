@@ -1,7 +1,5 @@
 """`Search`: finds records in a topic of pabal or Apache Kafka."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Generator, Iterable, Iterator, Mapping
@@ -53,7 +51,7 @@ _REPORT_INTERVAL = 0.1  # Seconds.
 class Rewritten(NamedTuple):
     """A filter for what a step makes of the records, such as the console's view of them."""
 
-    condition: Term | None
+    condition: "Term | None"
     step: Rewrite
 
 

@@ -1,7 +1,5 @@
 """Records that are ready to be sent together, and how Python's values become them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from datetime import date, datetime, time

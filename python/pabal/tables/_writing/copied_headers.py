@@ -1,7 +1,5 @@
 """The headers for a copy of a row, whose value the caller may have changed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Decides which keys and values of copied rows keep their bytes or their schemas."""
 
-from __future__ import annotations
-
 from pabal._protocol.records import Record
 from pabal._rows.changes import Headers
 from pabal._rows.registry_formats import PARTS, SCHEMA_IDS, Part, framed

@@ -1,7 +1,5 @@
 """Turns Python's values into the keys and values of records."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal._rows.changes import Headers

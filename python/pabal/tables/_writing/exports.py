@@ -1,7 +1,5 @@
 """Recognizes the rows that pabal has exported with the positions and keys of their records."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from pabal.tables._row import METADATA

@@ -1,7 +1,5 @@
 """The keys of a frame's rows: the bytes of `key_bytes`, mostly without a call for each row."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

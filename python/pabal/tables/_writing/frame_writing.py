@@ -1,7 +1,5 @@
 """The records for a data frame or a Parquet file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from decimal import Decimal

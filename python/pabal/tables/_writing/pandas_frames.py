@@ -1,7 +1,5 @@
 """What a pandas frame has beyond an Arrow table: an index, and several dtypes for one type."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The rows of a topic's own frame, which are written as records with their keys and times."""
 
-from __future__ import annotations
-
 from copy import copy
 from functools import reduce
 from typing import Any

@@ -1,7 +1,5 @@
 """Refuses the timestamps that would destroy their records, or that plainly have another unit."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Hands the records of `pabal.Topic.write` to a producer, and tells which have arrived."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Lets a write follow the schemas that a registry has for its topic, and carry those of a copy."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Checks the records of a write against their topic, before they are sent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any

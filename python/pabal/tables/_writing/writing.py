@@ -1,7 +1,5 @@
 """Turns whatever `pabal.Topic.write` takes into chunks of records."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Backups amid transactions, compaction and kills, each restored and compared with a model."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor

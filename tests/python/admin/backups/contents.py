@@ -1,7 +1,5 @@
 """Reads clusters with confluent-kafka, so that pabal's own client does not judge a restore."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from typing import NamedTuple

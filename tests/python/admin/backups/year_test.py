@@ -1,7 +1,5 @@
 """Nights of the guide's commands amid faults. Each leaves a backup that restores, or says so."""
 
-from __future__ import annotations
-
 import re
 import time
 import warnings

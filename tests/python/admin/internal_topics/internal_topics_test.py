@@ -1,7 +1,5 @@
 """The topics in which workers, registries and stream programs keep their state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

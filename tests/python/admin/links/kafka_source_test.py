@@ -1,7 +1,5 @@
 """The move from a running Apache Kafka to pabal, with the clients that its users have."""
 
-from __future__ import annotations
-
 import threading
 import uuid
 from collections.abc import Callable, Iterator, Mapping

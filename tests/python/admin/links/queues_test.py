@@ -1,7 +1,5 @@
 """Queues and the settings of groups move over a link, and a group that cannot stops no other."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Iterator

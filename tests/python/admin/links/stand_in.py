@@ -1,7 +1,5 @@
 """A source that answers as some release of Apache Kafka does, without the cost of a JVM."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

@@ -1,7 +1,5 @@
 """Waits in asyncio leave the loop free, and a wrong way to call them fails."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

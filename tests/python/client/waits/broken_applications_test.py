@@ -1,7 +1,5 @@
 """Each assertion of the manual holds for its application, and fails once that is broken."""
 
-from __future__ import annotations
-
 import re
 import sys
 from typing import Any

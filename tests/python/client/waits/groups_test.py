@@ -1,7 +1,5 @@
 """A group that listens misses no record, and one that has committed has no record left."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The waits of a topic return what `read` would, and fail with what was there instead."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Slow and stalled disks."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

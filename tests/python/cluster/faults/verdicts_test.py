@@ -1,7 +1,5 @@
 """What a search concludes from a round that ends badly. It must not pass in silence."""
 
-from __future__ import annotations
-
 import importlib
 import textwrap
 from collections.abc import Callable

@@ -4,8 +4,6 @@ A cell is one column of one writer's topic in one reader. Its values and its typ
 were written, or the reader refuses the topic. `REFUSALS` lists all that do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

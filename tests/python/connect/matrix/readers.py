@@ -1,7 +1,5 @@
 """The ways to read a topic. Each returns what is wrong with its columns, by their names."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Collection

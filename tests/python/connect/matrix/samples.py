@@ -3,8 +3,6 @@
 Where they can, the two values are in the opposite order as text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal

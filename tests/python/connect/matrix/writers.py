@@ -1,7 +1,5 @@
 """The ways to fill a topic. Each writes the samples that its input can hold, and names them."""
 
-from __future__ import annotations
-
 import csv
 import json
 from collections.abc import Callable

@@ -7,8 +7,6 @@ With --reports, a random program runs between them, and its results are compared
 PABAL_POSTGRES_BIN, PABAL_MARIADB_BIN or PABAL_MYSQL_BIN may name the folder of the server.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import math

@@ -1,7 +1,5 @@
 """The user who writes reports, reads what pabal says, and compares the reports with their SQL."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The application: sessions that run statements in a database of their own."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from abc import ABC, abstractmethod

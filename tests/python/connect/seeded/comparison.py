@@ -1,7 +1,5 @@
 """Compares tables and queries with what a sink has written, without any code of pabal."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections import Counter

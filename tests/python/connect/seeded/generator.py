@@ -1,7 +1,5 @@
 """Writes a random script, trying each statement on a database that has no source."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from random import Random

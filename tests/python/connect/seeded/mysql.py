@@ -1,7 +1,5 @@
 """What is special about MySQL and MariaDB: their catalog, and their statements."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from types import MappingProxyType
 

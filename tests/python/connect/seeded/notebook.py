@@ -1,7 +1,5 @@
 """A process that runs cells of Python, and that can be killed at any moment."""
 
-from __future__ import annotations
-
 import json
 import select
 import subprocess

@@ -1,7 +1,5 @@
 """A broker, and a worker process with a source of all tables and a sink of copies or reports."""
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3

@@ -1,7 +1,5 @@
 """What is special about PostgreSQL: its catalog, and its statements."""
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 from pabal._base import real_time

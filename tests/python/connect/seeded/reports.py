@@ -1,7 +1,5 @@
 """Draws a random report twice: as the steps of a program, and as a query in SQL."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

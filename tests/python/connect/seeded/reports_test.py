@@ -1,7 +1,5 @@
 """Many random reports equal their SQL in the test driver, where a report takes no cluster."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import make_dataclass

@@ -1,7 +1,5 @@
 """A script: how pabal is set up, and what the application and its users do, as text."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, dataclass
 from random import Random

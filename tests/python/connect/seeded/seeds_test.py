@@ -1,7 +1,5 @@
 """A few seeds on each server. Run as a program, this package tries more and shortens failures."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing

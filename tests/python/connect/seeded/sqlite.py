@@ -1,7 +1,5 @@
 """What is special about SQLite: its files, its catalog, and its statements."""
 
-from __future__ import annotations
-
 import itertools
 import sqlite3
 from contextlib import closing

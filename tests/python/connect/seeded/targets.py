@@ -1,7 +1,5 @@
 """Tables that a user creates for reports, with keys, collations and foreign keys of their own."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator, Mapping
 from random import Random

@@ -1,7 +1,5 @@
 """Makes the script of a seed, runs scripts, and shortens those that fail."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack

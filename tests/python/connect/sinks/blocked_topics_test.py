@@ -1,7 +1,5 @@
 """One bad table stops only itself, and what need not stop a table does not."""
 
-from __future__ import annotations
-
 import math
 import threading
 import uuid

@@ -1,7 +1,5 @@
 """Whether a value fits a column of a SQL sink, and how the sink's own columns grow to hold it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from decimal import Decimal
 

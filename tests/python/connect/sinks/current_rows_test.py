@@ -1,7 +1,5 @@
 """Delta and Iceberg tables that hold the current rows."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 

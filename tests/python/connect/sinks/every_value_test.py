@@ -1,7 +1,5 @@
 """Every type, through every format, into every sink: a value arrives unchanged or is rejected."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -1,7 +1,5 @@
 """A value reaches a lake or a file unchanged, or its record is rejected with the reason."""
 
-from __future__ import annotations
-
 import json
 import math
 from datetime import UTC, date, datetime, time

@@ -1,7 +1,5 @@
 """Offsets in a target belong to a topic's id, not to its name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Targets with foreign keys and collations of their own, and targets that lose their rows."""
 
-from __future__ import annotations
-
 import random
 import uuid
 from typing import Any

@@ -1,7 +1,5 @@
 """Sinks behind a real source end up equal after its repairs, with several partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 

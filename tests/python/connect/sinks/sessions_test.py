@@ -1,7 +1,5 @@
 """The updates of sessions leave one row for each session in a table."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A copy follows its table through changes of the key and of types."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Serializers write the values of data frames so that any client reads them, or refuse them."""
 
-from __future__ import annotations
-
 import enum
 import math
 import re

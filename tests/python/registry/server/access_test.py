@@ -1,7 +1,5 @@
 """A registry that demands a login and uses TLS, with pabal's clients and with Confluent's."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`RegistryClient` behind the proxy that the environment names."""
 
-from __future__ import annotations
-
 import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer

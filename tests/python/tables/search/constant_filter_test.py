@@ -1,7 +1,5 @@
 """A column that is quoted as in SQL is a text. The filter says so, and how to name the field."""
 
-from __future__ import annotations
-
 import pytest
 
 from pabal.tables._search.language import parse

@@ -1,7 +1,5 @@
 """Share groups (KIP-932): members, settings, start offsets, and groups of other types."""
 
-from __future__ import annotations
-
 from support.clients_world import eventually
 from support.propagation import await_applied
 from support.share_member import ACCEPT, DELETE, GROUP, RELEASE, ShareGroup, alter_group

@@ -1,7 +1,5 @@
 """Share groups (KIP-932): acquiring and acknowledging records, sessions, dead letters."""
 
-from __future__ import annotations
-
 import time
 import uuid
 

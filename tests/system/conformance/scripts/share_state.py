@@ -1,7 +1,5 @@
 """The share coordinator (KIP-932): the requests that brokers send to store share partitions."""
 
-from __future__ import annotations
-
 import uuid
 
 from support.share_member import stored_runs

@@ -2,8 +2,6 @@
 these also while they do not advertise them.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """pabal's clients with GSSAPI, against a real KDC."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

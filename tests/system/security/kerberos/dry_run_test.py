@@ -1,7 +1,5 @@
 """The dry run's logins with Kerberos."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.dry_run import dry_run

@@ -1,7 +1,5 @@
 """What pabal's clients ask of a KDC, as its log shows it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

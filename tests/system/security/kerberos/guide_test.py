@@ -1,7 +1,5 @@
 """The examples of the security guide that need a KDC."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

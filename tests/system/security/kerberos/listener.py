@@ -1,7 +1,5 @@
 """A server with Kerberos, and a client for single messages that shares no code with pabal's."""
 
-from __future__ import annotations
-
 import ctypes
 import tempfile
 from contextlib import contextmanager

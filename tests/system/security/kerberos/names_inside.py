@@ -1,7 +1,5 @@
 """How logins find principals and KDCs. names_test.py gives these tests a machine of their own."""
 
-from __future__ import annotations
-
 import base64
 import random
 import socket

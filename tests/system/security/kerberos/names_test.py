@@ -1,7 +1,5 @@
 """Runs the tests of names_inside.py, which need a hosts file and a DNS server of their own."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

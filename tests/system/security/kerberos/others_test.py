@@ -1,7 +1,5 @@
 """GSSAPI between pabal and others: Kafka's broker, its Java client, and librdkafka."""
 
-from __future__ import annotations
-
 import random
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The server's side of GSSAPI, against a real KDC."""
 
-from __future__ import annotations
-
 import random
 import struct
 from contextlib import ExitStack

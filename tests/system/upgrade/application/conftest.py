@@ -1,7 +1,5 @@
 """Gives each test its own copy of the stored application."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

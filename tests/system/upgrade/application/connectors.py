@@ -3,8 +3,6 @@
 They stand for a user's setup: later releases have to run them as they are.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Checks that connectors go on where an earlier release stopped: no record twice, and none lost."""
 
-from __future__ import annotations
-
 import csv
 import json
 import sqlite3

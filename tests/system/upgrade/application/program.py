@@ -4,8 +4,6 @@ It stands for a user's program: later releases have to run it as it is. Few step
 because a release must also derive the same names.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Checks that the registry serves the schemas of an earlier release, and goes on from them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

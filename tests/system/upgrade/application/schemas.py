@@ -1,7 +1,5 @@
 """The schemas of the stored application."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pabal.registry_client import RegistryClient

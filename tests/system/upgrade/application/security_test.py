@@ -1,7 +1,5 @@
 """Checks that the users, ACLs and quotas of an earlier release still apply."""
 
-from __future__ import annotations
-
 import pytest
 
 import pabal

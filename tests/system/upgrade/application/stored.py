@@ -3,8 +3,6 @@
 All its paths are relative, so its folder has to be the working directory.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pabal

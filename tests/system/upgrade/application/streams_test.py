@@ -4,8 +4,6 @@ The expected results are those of the stored and the new input together, so a re
 processed twice, or state that is lost, changes them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

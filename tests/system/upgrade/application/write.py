@@ -6,8 +6,6 @@ r"""Writes the stored application, with the installed build::
 The archive of a released format is never written again.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """MySQL's binary JSON, and the changes that it logs in place of a whole document."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -4,8 +4,6 @@ InnoDB does that without logging the rows. The keys are read from SHOW CREATE TA
 MariaDB's information schema hides them from a user who may only select.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator

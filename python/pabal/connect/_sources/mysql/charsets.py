@@ -4,8 +4,6 @@ Most of Python's codecs differ from the server's in some characters. There the s
 character once, so that a string from the log equals that from a snapshot.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Whoever waits for a table's lock makes everyone after them wait too. So a snapsh
 only briefly, and ends when someone else waits for the one that it holds.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from contextlib import closing, suppress

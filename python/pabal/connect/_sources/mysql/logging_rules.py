@@ -1,7 +1,5 @@
 """The settings of a server that decide which changes its binary log has."""
 
-from __future__ import annotations
-
 from pabal.connect._sources.mysql.connection import Connection, Denied
 
 _REQUIRED = {

@@ -3,8 +3,6 @@
 This is no parser. In doubt it names a table too many, which costs a snapshot that sends nothing.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

@@ -6,8 +6,6 @@ when MariaDB crashed while it wrote them. Rows of tables without transactions ar
 because the server logs those as a transaction of their own.
 """
 
-from __future__ import annotations
-
 import itertools
 import pickle
 import tempfile

@@ -1,7 +1,5 @@
 """The publication of a `PostgresSource`: which tables it can have, and its upkeep."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Sequence
 

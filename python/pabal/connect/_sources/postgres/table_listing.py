@@ -3,8 +3,6 @@
 The queries take no locks on tables, so they neither wait for DDL nor hold it up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What `SqliteSource` has to know about the tables of a database."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from contextlib import closing

@@ -8,8 +8,6 @@ A connector's oldest layout has the ``schema_version`` at which its tables were 
 column ``checksum`` belongs to `LastColumns`.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The translation of SQLite's changes into records."""
 
-from __future__ import annotations
-
 import math
 
 from pabal._rows import changes

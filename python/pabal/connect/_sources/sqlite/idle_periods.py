@@ -4,8 +4,6 @@ A transaction that reads and then writes fails at once, whatever its time-out, i
 has written in between. Applications that expect to be the only writer have such transactions.
 """
 
-from __future__ import annotations
-
 import math
 import sqlite3
 

@@ -5,8 +5,6 @@ That leaves no trace in the schema, so the column's values are compared with tho
 its last column as it was before the logged changes.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple

@@ -6,8 +6,6 @@ it. ``request`` is the last `SnapshotRequest` that was met, and ``doubts`` says 
 some tables may differ although they were repaired as far as possible.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing

@@ -6,8 +6,6 @@ They name columns so that a dropped one is null, because SQLite refuses ``DROP C
 as a ``conflict``, and the AFTER trigger logs a delete for each of them that is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pabal.connect._drivers import quoted

@@ -3,8 +3,6 @@
 PYTHONPATH=tests python -m python.admin.links.shop --minutes 60
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import math

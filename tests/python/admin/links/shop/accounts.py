@@ -1,7 +1,5 @@
 """The accounts: an exactly-once program that adds the orders up, and passes them on."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pabal

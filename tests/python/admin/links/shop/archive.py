@@ -1,7 +1,5 @@
 """The archive: a sink that appends the orders to one SQLite file, from whichever cluster."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections import Counter
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Billing: a consumer group that reads the orders."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import pabal

@@ -1,7 +1,5 @@
 """Clicks: a topic whose records are deleted, by retention and by hand, and so is the topic."""
 
-from __future__ import annotations
-
 import itertools
 
 import pabal

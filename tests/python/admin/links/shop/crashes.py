@@ -1,7 +1,5 @@
 """Lets a broker crash in the middle of an operation of the link."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """The model of a topic that is not compacted."""
 
-from __future__ import annotations
-
 import pabal
 from pabal.admin._backups import Report
 from pabal.admin._links import FailOver

@@ -1,7 +1,5 @@
 """The mailers: a queue whose jobs are accepted out of order, released or rejected."""
 
-from __future__ import annotations
-
 import pabal
 from pabal.admin._links import FailOver
 from python.admin.links.shop.log import Log

@@ -1,7 +1,5 @@
 """The operator, who disturbs the clusters and moves the shop between them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """What the parts of the shop have in common. Each does its work, and has a model of the result."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

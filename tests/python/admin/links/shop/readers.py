@@ -1,7 +1,5 @@
 """The model of the parts that handle each order once."""
 
-from __future__ import annotations
-
 from pabal.admin._links import FailOver
 from python.admin.links.shop.log import Log
 from python.admin.links.shop.part import Part, names, require

@@ -1,7 +1,5 @@
 """The schemas of payments. A registry runs on each cluster, through all moves."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from typing import Any

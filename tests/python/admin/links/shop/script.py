@@ -1,7 +1,5 @@
 """A script: how the clusters are set up, and what the shop and its operator do, as text."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass

@@ -1,7 +1,5 @@
 """One seed of the shop. ``python -m python.admin.links.shop`` runs more, also on three brokers."""
 
-from __future__ import annotations
-
 import pytest
 
 from python.admin.links.shop.script import STRAY_WORK, UPKEEP, WORK, Script, Setup, script_of

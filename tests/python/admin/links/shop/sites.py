@@ -1,7 +1,5 @@
 """The two clusters of the shop, and the link between them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,7 +9,6 @@ import pabal
 from pabal._protocol.records import Record
 from pabal.admin._links import LinkError
 from python.admin.links.shop.script import Setup
-
 
 PATIENCE = 90.0  # Seconds, after which a wait has failed.
 PASSWORD = "secret"

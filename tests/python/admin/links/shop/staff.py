@@ -1,7 +1,5 @@
 """The staff: users who are added, and ACLs that are granted and revoked, all at home only."""
 
-from __future__ import annotations
-
 import itertools
 
 import pabal

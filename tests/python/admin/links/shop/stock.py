@@ -1,7 +1,5 @@
 """The stock: a compacted topic whose keys are updated and deleted."""
 
-from __future__ import annotations
-
 import itertools
 from random import Random
 

@@ -1,7 +1,5 @@
 """The till writes each sale in a transaction: its order, its payment, and a job for its mail."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from dataclasses import asdict, dataclass, field

@@ -1,7 +1,5 @@
 """Opens the shop, and runs a script in it."""
 
-from __future__ import annotations
-
 import traceback
 from contextlib import ExitStack
 from dataclasses import replace
