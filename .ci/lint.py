@@ -51,6 +51,7 @@ def main() -> int:
 
     # These run one after the other, because with --fix they rewrite the same files.
     passed = [run(command) for command in quick_checks(python, cpp, fix=options.fix)]
+    passed += [has_no_bare_marker(name) for name in python if name.endswith(".py")]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         passed += pool.map(run, [*tidy_commands(root, cpp), *script_checks(files)])
     if all(passed):
@@ -66,6 +67,14 @@ def quick_checks(python: list[str], cpp: list[str], *, fix: bool) -> Iterator[Co
         yield [*ruff, "format", "--quiet", *([] if fix else ["--diff"]), "--", *python]
     if cpp:
         yield [f"clang-format-{CLANG}", "--Werror", "-i" if fix else "--dry-run", *cpp]
+
+
+def has_no_bare_marker(name: str) -> bool:
+    """Reports each constant that is an ``object()``, for which ruff has no rule."""
+    markers = re.findall(r"^(\w+)(?:: .+)? = object\(\)", Path(name).read_text("utf-8"), re.M)
+    for marker in markers:
+        print(f'{name}: write {marker} = sentinel("{marker}"), which has a name and a type')
+    return not markers
 
 
 def script_checks(files: list[str]) -> Iterator[Command]:

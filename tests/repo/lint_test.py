@@ -94,11 +94,17 @@ def test_faults_in_old_files_pass(root):
     [
         ("new.py", "import sys\n", "F401"),
         ("new.py", "crowded=1\n", "+crowded = 1"),
+        ("new.py", "from __future__ import annotations\n", "TID251"),
+        ("new.py", 'import typing\n\nT = typing.TypeVar("T")\n', "def first[T]"),
+        ("new.py", "UNSET = object()\n", 'sentinel("UNSET")'),
         ("new.cc", "int  wide ;\n", "clang-format-violations"),
         ("new.cc", USED_AFTER_MOVE, "bugprone-use-after-move"),
         ("new.h", USED_AFTER_MOVE, "bugprone-use-after-move"),
     ],
-    ids=["ruff check", "ruff format", "clang-format", "clang-tidy", "clang-tidy on a header"],
+    ids=[
+        *("ruff check", "ruff format", "the future import", "a TypeVar", "a bare marker"),
+        *("clang-format", "clang-tidy", "clang-tidy on a header"),
+    ],
 )
 def test_a_fault_in_a_new_file_fails(root, name, text, finding):
     if not name.endswith(".py"):
