@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pabal._testing import failure_pages, fault_leftovers, fault_verdict
+from pabal._testing import fault_leftovers, fault_verdict
 from pabal.cluster._faults import scenarios
 from pabal.cluster._faults.scenarios import Mishap
 from pabal.cluster._faults.search import default_rounds, plans, search
@@ -330,7 +330,7 @@ def test_the_search_goes_with_classes_subtests_and_properties(run, pytester):
 
 def test_only_the_reported_run_uses_up_a_picture(run, monkeypatch):
     saved = []
-    monkeypatch.setattr(failure_pages, "save_pictures", lambda *_: saved.append(1) or [])
+    monkeypatch.setattr("pabal.pytest_plugin.save_pictures", lambda *_: saved.append(1) or [])
     run("""
         @pytest.mark.pabal_faults
         def test_it(pabal_cluster):
