@@ -3,13 +3,18 @@
 The time to the first acknowledgement includes formatting, starting, creating a topic and producing
 one record with a raw client. pabal is measured as a server process with one shard per core, from
 its exec, and inside this process with one shard, from the ``Cluster()`` call.
+
+Short scripts and commands are measured as whole processes, beside scripts with confluent-kafka.
 """
 
 from __future__ import annotations
 
 import gc
 import os
+import resource
+import statistics
 import subprocess
+import sys
 import sysconfig
 import time
 from concurrent.futures import ProcessPoolExecutor
@@ -23,6 +28,13 @@ from benchmarks.wire import Connection, record_batch
 
 IDLE_SECONDS = 10.0
 BATCH = record_batch(1, b"x" * 100)
+FIRST_EXAMPLE = """
+import pabal
+with pabal.Cluster(brokers=3) as cluster:
+    orders = cluster.create_topic("orders", partitions=6)
+    orders.write([{"guest": "ann", "cups": 2}], key="guest")
+    print(orders.tail(5))
+"""
 
 
 def first_acknowledgement(port: int) -> None:
@@ -79,6 +91,45 @@ def topic_list(report: Report) -> None:
         report.add("pabal topic list, ms", "pabal", (time.perf_counter() - began) * 1000, "≤ 150")
 
 
+def processor_seconds(command: list[str]) -> float:
+    """Runs a command with one line of input, and with cached bytecode as after an installation."""
+    environment = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}
+    before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    subprocess.run(command, input=b"one\n", env=environment, capture_output=True, check=True)
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+
+
+def short_scripts(report: Report) -> None:
+    """Measures whole processes, in turns with a script that uses confluent-kafka."""
+    python = [sys.executable, "-c"]
+    program = str(Path(sysconfig.get_path("scripts")) / "pabal")
+    with pabal.Cluster(isolation="process") as cluster:
+        cluster.create_topic("a").write(["one"])
+        address = cluster.bootstrap_servers
+        bare = "import confluent_kafka as kafka"
+        client = f"{bare}; p = kafka.Producer({{'bootstrap.servers': '{address}'}})"
+        rows = {
+            "an empty cluster": ([*python, "import pabal; pabal.Cluster().close()"], bare, 1.2),
+            "the first example": ([*python, FIRST_EXAMPLE], bare, 2.5),
+            "pabal topic list": (
+                [program, "topic", "list", "-b", address],
+                f"{client}; print(p.list_topics())",
+                0.75,
+            ),
+            "pabal produce": (
+                [program, "produce", "a", "-b", address],
+                f"{client}; p.produce('a', 'one'); p.flush()",
+                1.1,
+            ),
+        }
+        for name, (ours, theirs, aim) in rows.items():
+            turns = [
+                processor_seconds(ours) / processor_seconds([*python, theirs]) for _ in range(5)
+            ]
+            ratio = statistics.median(turns)
+            report.add(f"{name}: CPU time to confluent-kafka's", "pabal", ratio, f"≤ {aim}")
+
+
 def run(runs: int) -> None:
     """Prints the table."""
     report = Report("Start, memory, idle")
@@ -89,6 +140,7 @@ def run(runs: int) -> None:
         report.add("in process: start to first ack, ms", "pabal", milliseconds, "≤ 25")
         report.add("in process: resident over the interpreter, MB", "pabal", megabytes, "≤ 15")
         topic_list(report)
+        short_scripts(report)
         for make in makers():
             server(report, make)
     report.print()
