@@ -4,6 +4,7 @@ import gc
 import inspect
 import os
 import re
+from annotationlib import Format
 from collections.abc import Iterator
 
 import confluent_kafka
@@ -40,6 +41,10 @@ def secured() -> Iterator[pabal.Cluster]:
         yield running
 
 
+def parameters_of(method):
+    return inspect.signature(method, annotation_format=Format.STRING).parameters
+
+
 def test_each_member_has_the_same_arguments_or_is_refused_by_name(cluster: pabal.Cluster) -> None:
     with pabal.Cluster.connect(cluster) as connected:
         for name, member in inspect.getmembers(pabal.Cluster):
@@ -49,8 +54,7 @@ def test_each_member_has_the_same_arguments_or_is_refused_by_name(cluster: pabal
             elif isinstance(member, property):
                 assert type(getattr(connected, name)) is type(getattr(cluster, name))
             elif not name.startswith("_"):
-                shared = inspect.signature(getattr(ConnectedCluster, name))
-                assert shared.parameters == inspect.signature(member).parameters
+                assert parameters_of(getattr(ConnectedCluster, name)) == parameters_of(member)
         with pytest.raises(AttributeError, match=re.escape("write cluster.topics()")):
             connected.list_topics()
 
