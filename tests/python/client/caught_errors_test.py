@@ -572,6 +572,19 @@ def test_a_commit_does_not_pass_a_record_that_ctrl_c_has_withheld(cluster, topic
         assert committed(cluster, topic) == 0
 
 
+def test_a_transaction_does_not_pass_a_record_that_ctrl_c_has_withheld(cluster, topic):
+    with (
+        cluster.consumer(topic, group=topic, enable_auto_commit=False) as consumer,
+        cluster.producer(transactional_id=topic) as producer,
+        producer.transaction(),
+    ):
+        ctrl_c = patch.object(Holders, "note", side_effect=KeyboardInterrupt)
+        with suppress(KeyboardInterrupt), ctrl_c:
+            in_a_loop(consumer.read)
+        producer.send_offsets(consumer)
+    assert committed(cluster, topic) == 0
+
+
 PRESSED = """
 import itertools, signal, sys, pabal
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -315,7 +315,11 @@ def of_transaction(
     # The generation is read before the check below. If the member loses its partitions after that
     # check, the commit has the old generation, and the coordinator refuses it.
     member, generation = poller.core.member()
-    positions = _positions(poller) if offsets is None else positions_of(offsets)
+    if offsets is None:
+        withheld = poller.holders.withheld_offsets()
+        positions = [_before(withheld, row) for row in _positions(poller)]
+    else:
+        positions = positions_of(offsets)
     if _has_lost_partitions(poller) or (
         poller.subscription.joins_group and generation <= 0 and positions
     ):

@@ -212,13 +212,14 @@ class Holders:
         if offsets and not self._was_skipped(number):
             _log.warning(_FAILED, "the consumer reads", _names(offsets))
 
-    def failed_offsets(self) -> dict[Partition, int]:
-        """Return the first offsets of failed work, except that of loops which the caller is in.
-
-        Records that a signal has kept from the program count too; see `ask_for_more`.
-        """
+    def withheld_offsets(self) -> dict[Partition, int]:
+        """Return the first offsets that a signal has kept from the program; see `ask_for_more`."""
         is_noted = self._last_asker in self._working
-        offsets = {} if is_noted else self._core.unfinished(self._last_asker)
+        return {} if is_noted else self._core.unfinished(self._last_asker)
+
+    def failed_offsets(self) -> dict[Partition, int]:
+        """Return those, and the first of failed work, except in loops which the caller is in."""
+        offsets = self.withheld_offsets()
         for number in tuple(self._working):
             excuse_running_loops(watch := self._watch_of(number))
             for partition, at in self._core.unfinished(number).items() if watch.has_failed else ():
