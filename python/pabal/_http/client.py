@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import SplitResult, unquote, urlsplit
-lazy from urllib.request import getproxies_environment, proxy_bypass
+lazy import urllib.request
 
 lazy import urllib3
 lazy from urllib3 import PoolManager
@@ -149,9 +149,9 @@ class HttpClient:
 
 
 def _proxy_for(address: SplitResult) -> SplitResult | None:
-    url = getproxies_environment().get("https")
+    url = urllib.request.getproxies_environment().get("https")
     is_local = re.fullmatch(r"localhost|127(\.\d+){3}|::1", address.hostname or "")
-    if not url or is_local or proxy_bypass(address.netloc.rpartition("@")[2]):
+    if not url or is_local or urllib.request.proxy_bypass(address.netloc.rpartition("@")[2]):
         return None
     proxy = urlsplit(url if "://" in url else f"http://{url}")
     if proxy.scheme != "http":

@@ -6,7 +6,7 @@ import copyreg
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 lazy import base64
-lazy from datetime import datetime, timezone
+lazy import datetime
 
 from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._base.display import html_table, readable
@@ -117,7 +117,7 @@ def time_text(timestamp: int) -> str:
     if timestamp == -1:
         return ""  # Records of magic 0 have no timestamp.
     try:
-        at = datetime.fromtimestamp(timestamp / 1000, timezone.utc)
+        at = datetime.datetime.fromtimestamp(timestamp / 1000, datetime.UTC)
     except (ValueError, OverflowError, OSError):
         return str(timestamp)
     return at.isoformat(sep=" ", timespec="milliseconds").replace("+00:00", "Z")

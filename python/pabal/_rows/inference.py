@@ -6,7 +6,7 @@ from dataclasses import replace
 from datetime import date, datetime, time, timedelta
 from functools import reduce
 from typing import Any
-lazy from decimal import Decimal
+lazy import decimal
 
 from pabal._rows.column_types import (
     BOOLEAN,
@@ -55,8 +55,8 @@ def type_of(value: Any) -> Type:
         case list() | tuple():
             return list_of(reduce(widened, map(type_of, value), NULL))
         case int() if int(value) not in INT64:
-            return type_of(Decimal(value))
-        case Decimal() if value.is_finite():
+            return type_of(decimal.Decimal(value))
+        case decimal.Decimal() if value.is_finite():
             scale = max(0, -int(value.as_tuple().exponent))
             digits = max(value.adjusted() + 1, 0) + scale
             precision = USUAL_DIGITS if digits <= USUAL_DIGITS else MOST_DIGITS

@@ -99,7 +99,7 @@ class Comparison:
         ]
         return Report(self._figures, notes)
 
-    def _draw(self, figure: Figure) -> Figure:
+    def _draw(self, figure: "Figure") -> "Figure":
         panels = panels_of(self._courses)
         heights = [2 * (0.6 + 0.25 * len(self._figures)), 0.5 + PANEL_INCHES * len(panels)]
         figure.set_size_inches(10, sum(heights))
@@ -117,7 +117,7 @@ class Comparison:
             make_readable(axes)
         return figure
 
-    def _draw_spread(self, axes: Axes, field: str) -> None:
+    def _draw_spread(self, axes: "Axes", field: str) -> None:
         """A bar for each option's median, and a dot for each of its runs."""
         most = 0.0
         for row, (runs, color) in enumerate(zip(self._figures.values(), cycle(COLORS))):

@@ -82,7 +82,7 @@ class Rows(list[Row]):
         """
         return self._frame_reader(options).to_arrow()
 
-    def _frame_reader(self, options: ColumnOptions) -> FrameReader:
+    def _frame_reader(self, options: ColumnOptions) -> "FrameReader":
         from pabal.tables._reading.frame_reading import FrameReader  # It needs pyarrow.
         from pabal.tables._reading.held_rows import HeldRows
 

@@ -141,3 +141,15 @@ def test_a_star_imports_the_classes_themselves():
 def test_a_wrong_name_of_a_lazy_package_gets_a_hint():
     with pytest.raises(AttributeError, match=r"'pabal\.connect' has no .*did you mean CsvSink\?"):
         pabal.connect.CsvSnik  # noqa: B018
+
+
+def test_a_mock_of_the_standard_library_ends_with_its_block():
+    script = """
+from unittest import mock
+from pabal.serializers import uuid_deserializer
+text = b"b7469f0d-975a-49f6-aa38-12f083d08b39"
+with mock.patch("uuid.UUID"):
+    uuid_deserializer(text)
+assert str(uuid_deserializer(text)) == text.decode()
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from types import MethodType
 from typing import Any, Literal
 lazy import uuid
-lazy from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import InvalidTextError
@@ -226,12 +225,12 @@ def uuid_serializer(data: object) -> bytes | None:
     """Encode a `uuid.UUID` as text, as the Java client does."""
     if data is None:
         return None
-    return str(_checked(data, UUID)).encode()
+    return str(_checked(data, uuid.UUID)).encode()
 
 
 def uuid_deserializer(data: bytes) -> uuid.UUID:
     """Decode the text of a `uuid.UUID`."""
-    return UUID(data.decode())
+    return uuid.UUID(data.decode())
 
 
 def json_serializer(data: object) -> bytes | None:

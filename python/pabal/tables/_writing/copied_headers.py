@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import reduce
 from typing import Any
-lazy from decimal import Decimal
+lazy import decimal
 
 from pabal._rows.changes import UNCHANGED, Headers, names_in
 from pabal._rows.column_types import NULL, VARIANT, Type, list_of, structure_of
@@ -81,7 +81,7 @@ def _fitted(kind: Type, value: Any) -> Type:
         finer = _FINER_THAN.get(kind.storage)
         return replace(kind, storage="") if finer and finer.search(str(value)) else kind
     if kind.kind == "decimal" and isinstance(value, str) and NUMBER.fullmatch(value):
-        return type_of(Decimal(value))
+        return type_of(decimal.Decimal(value))
     return type_of(value)
 
 
