@@ -21,6 +21,7 @@
 #include "base/time.h"
 #include "io/mailbox.h"
 #include "metadata/acls.h"
+#include "replication/fetch_rounds.h"
 #include "runtime/partitions/partition.h"
 #include "wire/fetch.h"
 
@@ -73,6 +74,7 @@ public:
     // The disk pool's share of the next read; null if there is none. Dropped with the response.
     std::shared_ptr<runtime::PendingRead> pending_read;
     Instant backlog_until;  // Its records have come from the disk lately.
+    replication::FetchRounds rounds;
     // Reports the next change of `found`, which may be null, to the session. Called for each read.
     void watch(runtime::Partition* found, Interest interest);
     // Returns whether the latest response, which had no records, also answers `requested`.

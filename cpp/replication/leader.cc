@@ -190,6 +190,22 @@ Fetched PartitionLeader::fetched(const FollowerFetch& fetch, LogBounds log, Inst
     return result;
 }
 
+void PartitionLeader::followed(const FollowerFetch& fetch) {
+    if (auto* follower = find(fetch.follower))
+        follower->followed_after = std::max(follower->followed_after, fetch.sent_after);
+}
+
+bool PartitionLeader::may_have_left(BrokerId replica, Instant time) const {
+    const auto found = std::ranges::find(followers_, replica, &Follower::id);
+    return found != followers_.end() && found->counts && found->followed_after <= time;
+}
+
+bool PartitionLeader::led_at(Instant time) const {
+    return leads() && std::ranges::none_of(followers_, [&](const Follower& follower) {
+               return may_have_left(follower.id, time);
+           });
+}
+
 IsrChange PartitionLeader::ask_for(const std::vector<BrokerId>& members) {
     IsrChange change;
     change.leader_epoch = leadership_.epoch;

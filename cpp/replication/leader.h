@@ -84,6 +84,7 @@ struct FollowerFetch {
     Offset log_start{-1};
     // The broker is alive, not shutting down, and the incarnation that is registered.
     bool eligible = true;
+    Instant sent_after{};  // See fetch_rounds.h.
 };
 
 struct Fetched {
@@ -106,6 +107,7 @@ struct Follower {
     std::optional<Instant> caught_up;
     Instant last_fetch;
     Offset leader_end_then{-1};  // The leader's log end offset at its last fetch.
+    Instant followed_after;      // It still followed in this leader epoch after this time.
 };
 
 // A change of the in-sync replicas, requested from the controller.
@@ -170,6 +172,12 @@ public:
     // Handles a fetch of a follower whose log does not diverge. Returns NOT_LEADER_OR_FOLLOWER if
     // the broker is not a replica, or is an outdated incarnation.
     Fetched fetched(const FollowerFetch& fetch, LogBounds log, Instant now);
+    // Handles each read for such a fetch, also of a position that has not changed.
+    void followed(const FollowerFetch& fetch);
+    // Whether a replica that could be elected may have stopped following by `time`.
+    bool may_have_left(BrokerId replica, Instant time) const;
+    // Whether no replica may have, so that this broker cannot have had a successor at that time.
+    bool led_at(Instant time) const;
     // Updates which followers are eligible to be in sync, after a change of the registered brokers.
     // Returns true if the high watermark moved, because it does not wait for followers that cannot
     // join.

@@ -56,6 +56,7 @@ struct Produced {
     std::weak_ptr<runtime::Partition> appended_to{};
     Offset end{};
     bool awaits_flush = false;
+    bool needs_confirmation = false;
     std::uint32_t reign = 0;
     // The result of the wait. The default stands if the partition was deleted before it.
     ErrorCode waited = ErrorCode::not_leader_or_follower;
@@ -265,6 +266,8 @@ public:
             if (batch.appended_to.lock() != part.partition) continue;
             batch.waited = co_await part.partition->acknowledged(batch.end, batch.awaits_flush,
                                                                  batch.reign, needed, deadline);
+            if (batch.needs_confirmation && batch.waited == ErrorCode::none)
+                batch.waited = co_await part.partition->confirm_leadership(batch.reign, deadline);
             if (meter_ && batch.waited == ErrorCode::none && !batch.has_gap())
                 note_acknowledged(*part.partition, batch);
         }
@@ -414,6 +417,7 @@ private:
         if (!batch.waits) return;
         batch.appended_to = partition.weak_from_this();
         batch.awaits_flush = outcome.awaits_flush;
+        batch.needs_confirmation = outcome.needs_confirmation;
         batch.reign = outcome.reign;
     }
 

@@ -220,7 +220,8 @@ private:
         const bool has_records = !outcome.records.empty();
         const bool failed = outcome.error != ErrorCode::none;
         const bool more = !failed && !outcome.diverging &&
-                          (outcome.held_back || partition->fetch_offset < outcome.readable_end);
+                          (outcome.held_back || outcome.awaits_next_fetch ||
+                           partition->fetch_offset < outcome.readable_end);
         const bool include = full_ || has_records || failed || outcome.diverging ||
                              outcome.preferred_read_replica != no_broker ||
                              outcome.high_watermark != partition->sent_high_watermark ||
@@ -447,6 +448,7 @@ private:
                           outcome.error == ErrorCode::not_leader_or_follower))
                 return false;
             if (outcome.error == ErrorCode::none) {
+                if (outcome.awaits_next_fetch) return true;
                 // Followers delete the same records as the leader, without delay.
                 if (outcome.log_start_offset > fetched.log_start_offset &&
                     outcome.log_start_offset != fetched.sent_log_start_offset)
@@ -503,6 +505,7 @@ private:
             replication::FollowerFetch follower = follower_;
             follower.offset = fetched.fetch_offset;
             follower.log_start = fetched.log_start_offset;
+            follower.sent_after = fetched.rounds.sent_after(request_->received, owner.clock.now());
             follower.eligible =
                 owner.partitions.is_eligible(follower.follower, follower.broker_epoch);
             outcome = partition->read_as_follower(place, follower, fetched.position_is_new,

@@ -119,6 +119,7 @@ void Partition::committed() {
 bool Partition::satisfied(const Waiter& waiter) const {
     return waiter.committed <= high_watermark() && waiter.durable <= durable_end_ &&
            waiter.flushed <= log_->recovery_point() &&
+           (!waiter.led_at || leader_->led_at(*waiter.led_at)) &&
            (waiter.low_watermark == Offset(0) || waiter.low_watermark <= low_watermark());
 }
 
@@ -150,8 +151,8 @@ bool Partition::must_wait(const AppendOutcome& appended, RequiredAcks acks) cons
     if (appended.awaits_flush) return true;
     if (SABOTAGED("acknowledges-before-the-high-watermark")) return false;
     // The high watermark of a later reign may cover other records.
-    return acks == RequiredAcks::all &&
-           (appended.reign != reign_ || high_watermark() < appended.end_offset);
+    return acks == RequiredAcks::all && (appended.needs_confirmation || appended.reign != reign_ ||
+                                         high_watermark() < appended.end_offset);
 }
 
 io::Task<ErrorCode> Partition::acknowledged(Offset end, bool awaits_flush, std::uint32_t reign,
@@ -163,6 +164,18 @@ io::Task<ErrorCode> Partition::acknowledged(Offset end, bool awaits_flush, std::
     if (awaits_flush && error == ErrorCode::none) ++storage_->traffic.durable_acknowledgements;
     if (error != ErrorCode::none || !all) co_return error;
     co_return leader_->enough_replicas();
+}
+
+io::Task<ErrorCode> Partition::confirm_leadership(std::uint32_t reign, Instant deadline) {
+    const auto self = shared_from_this();
+    if (SABOTAGED("former-leader-answers-duplicates")) co_return ErrorCode::none;
+    leadership_doubted_ = storage_->ports->clock.now();
+    changed(PartitionObserver::Interest::appended_records);  // Wakes the followers' fetches.
+    const Waiter waiter{Offset(0), Offset(0), Offset(0), nullptr, Offset(0), leadership_doubted_};
+    const auto error = co_await wait_for(waiter, reign, deadline);
+    if (std::ranges::none_of(waiters_, [](const Waiter& each) { return each.led_at.has_value(); }))
+        leadership_doubted_.reset();
+    co_return error;
 }
 
 io::Task<ErrorCode> Partition::wait_for(Waiter waiter, std::uint32_t reign, Instant deadline) {
@@ -233,6 +246,11 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
                          keeps_up ? log::Checks::unless_recent : log::Checks::all, is_awaited);
     outcome.throttled = throttled;
     outcome.held_back = held_back;
+    if (leadership_doubted_ && readable.error == ErrorCode::none && !readable.diverging) {
+        leader_->followed(fetch);
+        outcome.awaits_next_fetch = leader_->may_have_left(fetch.follower, *leadership_doubted_);
+        wake(false);
+    }
     if (config_->log.compacted || compacted_end_)
         outcome.tombstones = {replicated_end(), tombstones_.intact_from()};
     return outcome;
@@ -366,6 +384,7 @@ void Partition::isr_answered(const replication::IsrChange& change,
     if (!log_ || !leads()) return;
     if (leader_->answered(change, answer, storage_->ports->clock.now())) committed();
     leadership_ = leader_->leadership();
+    if (leadership_doubted_) wake(false);
     // Other followers may have caught up meanwhile.
     if (answer.error == ErrorCode::none) want_isr_change();
 }

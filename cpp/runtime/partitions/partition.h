@@ -61,6 +61,8 @@ struct AppendOutcome {
     bool awaits_flush = false;
     std::uint32_t reign = 0;  // Partition::reign at the append.
     bool shared_its_write = false;
+    // A duplicate in a transaction, which a successor of this leader may have ended meanwhile.
+    bool needs_confirmation = false;
 };
 
 struct ReadOutcome {
@@ -77,6 +79,7 @@ struct ReadOutcome {
     bool awaits_disk = false;  // There are records, but the PendingRead has not finished.
     // Readable records were left out, or appended ones would be: the reader is behind.
     bool is_cut_short = false;
+    bool awaits_next_fetch = false;  // Of this follower, for `confirm_leadership`.
     Rope records;
     // Only for reads with read_committed.
     std::vector<log::AbortedTransaction> aborted_transactions;
@@ -192,6 +195,9 @@ public:
     // more; NOT_ENOUGH_REPLICAS_AFTER_APPEND.
     io::Task<ErrorCode> acknowledged(Offset end, bool awaits_flush, std::uint32_t reign,
                                      replication::RequiredAcks acks, Instant deadline);
+    // Ends when the in-sync followers have shown that they still followed in `reign` at the time of
+    // this call. Fails like `acknowledged`.
+    io::Task<ErrorCode> confirm_leadership(std::uint32_t reign, Instant deadline);
     std::uint32_t reign() const { return reign_; }
 
     // The records for a consumer at `place`, as ranges of files that are not read yet. A reader
@@ -417,6 +423,7 @@ private:
         Offset low_watermark;
         io::Gate* gate;
         Offset flushed{0};
+        std::optional<Instant> led_at{};
     };
 
     // What a flush syncs. The active `.log` alone is enough for an acknowledgement, but only a
@@ -556,6 +563,7 @@ private:
     Offset replaced_end_{0};
     std::int32_t repair_count_ = 0;
     RecentMarkers markers_;
+    std::optional<Instant> leadership_doubted_;  // The newest `confirm_leadership` that waits.
     RefusedBatches refused_;
     replication::Tombstones tombstones_;
     std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.

@@ -352,6 +352,8 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
     auto& traffic = storage_->traffic;
     if (appended->duplicate) {
         ++traffic.duplicate_batches;
+        // Invariant: ended-transaction-has-no-duplicates.
+        outcome.needs_confirmation = batch.transactional && !leader_->followers().empty();
     } else {
         ++traffic.batches_in;
         traffic.bytes_in += batch.bytes.size();

@@ -22,7 +22,8 @@ endfunction()
 
 foreach(scenario acls applications cluster_power_loss compaction cut decisions eligible groups kill
         leader_change links members members_move metadata one_power_loss quorum reassignments
-        reused_sequences transactions transactions_deleted transactions_move voters votes)
+        reused_sequences reused_sequences_paused transactions transactions_deleted
+        transactions_move voters votes)
     pabal_sim_scenario(${scenario} 10)
 endforeach()
 pabal_sim_scenario(backlogs 10)

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "replication/fetch_rounds.h"
+
 namespace pabal::replication {
 namespace {
 
@@ -54,6 +56,33 @@ TEST(PartitionLeader, a_silent_follower_does_not_rejoin_below_min_in_sync_replic
     EXPECT_FALSE(leader.expand(at_second(31)));
     leader.fetched(fetch_of(1, 5), log, at_second(32));
     EXPECT_TRUE(leader.expand(at_second(32)));
+}
+
+TEST(PartitionLeader, fetches_that_waited_in_the_socket_do_not_confirm_it) {
+    auto leader = leader_in_epoch(0, empty, {1});
+    FetchRounds rounds;
+    const auto read = [&](std::int64_t received, std::int64_t now) {
+        FollowerFetch fetch = fetch_of(1, 0);
+        fetch.sent_after = rounds.sent_after(at_second(received), at_second(now));
+        leader.followed(fetch);
+        return leader.led_at(at_second(10));
+    };
+    EXPECT_FALSE(read(1, 1));
+    EXPECT_FALSE(read(11, 11));
+    EXPECT_FALSE(read(11, 12));  // The same fetch again.
+    EXPECT_FALSE(read(13, 13));
+    EXPECT_TRUE(read(14, 14));
+}
+
+TEST(PartitionLeader, only_followers_in_sync_have_to_confirm_it) {
+    auto leader = leader_in_epoch(0, empty, {1});
+    EXPECT_FALSE(leader.led_at(at_second(1)));
+    Leadership alone = led_by(self, 0, {1}, 1);
+    alone.in_sync = {self};
+    leader.lead(alone, empty, empty.end, at_second(2));
+    EXPECT_TRUE(leader.led_at(at_second(1)));
+    leader.resign();
+    EXPECT_FALSE(leader.led_at(at_second(1)));
 }
 
 TEST(PartitionLeader, appends_only_while_it_leads) {
