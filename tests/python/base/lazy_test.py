@@ -153,3 +153,8 @@ with mock.patch("uuid.UUID"):
 assert str(uuid_deserializer(text)) == text.decode()
 """
     subprocess.run([sys.executable, "-c", script], check=True)
+
+
+def test_a_consumers_records_are_readable_in_ipython():
+    script = "from pabal import Consumer, _core; _core.Record._repr_pretty_"
+    subprocess.run([sys.executable, "-c", script], check=True)

@@ -36,9 +36,10 @@ from pabal._client.settings import RebalanceListener
 from pabal._client.steps import Steps, run_steps
 from pabal._client.topic_changes import followers
 from pabal._client.tracing import spans_of
-from pabal._core import ArrowBatch, Record
+from pabal._core import ArrowBatch
 from pabal._host import ending
 from pabal._protocol.partitions import OffsetAndMetadata, TopicPartition
+from pabal._protocol.records import Record
 lazy from pabal._client.consuming.ranges import RangeReader, Ranges
 lazy from pabal._client.read_only import check_may_change
 lazy from pabal._client.running.order import Order
