@@ -32,7 +32,7 @@ const std::vector<Sabotage>& sabotages() {
          "takes a new batch for the duplicate of an aborted one", "reused_sequences"},
         {"former-leader-answers-duplicates",
          "acknowledges a duplicate although its successor has ended the transaction",
-         "reused_sequences_paused"},
+         "reused_sequences_paused", 51},
         {"refused-write-is-acknowledged", "acknowledges a write that the disk rejected",
          "full_disk"},
         {"reads-past-the-high-watermark", "serves records above the high watermark to consumers",
