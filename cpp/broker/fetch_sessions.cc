@@ -374,8 +374,10 @@ std::shared_ptr<FetchSession> FetchSessions::take_implicit(Peer* peer,
 
 void FetchSessions::keep_implicit(Peer* peer, std::shared_ptr<FetchSession> session) {
     close_implicit(peer);
-    if (implicit_partition_count_ + session->size() > max_sessions_ * implicit_partitions_per_slot)
-        return;
+    // A follower's session counts the rounds by which a leader confirms itself.
+    const bool is_of_follower = session->terms_.replica_id != no_broker;
+    const std::size_t most_partitions = max_sessions_ * implicit_partitions_per_slot;
+    if (!is_of_follower && implicit_partition_count_ + session->size() > most_partitions) return;
     implicit_partition_count_ += session->size();
     peer->implicit_session = std::move(session);
 }

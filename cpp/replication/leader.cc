@@ -97,6 +97,7 @@ bool PartitionLeader::appended(Offset end, Offset committable, Instant now) {
 }
 
 bool PartitionLeader::is_caught_up(const Follower& follower, Offset log_end, Instant now) const {
+    if (follower.awaited_since && now - *follower.awaited_since > lag_max_) return false;
     if (follower.log_end == log_end) return true;
     return follower.caught_up && now - *follower.caught_up <= lag_max_;
 }
@@ -190,9 +191,15 @@ Fetched PartitionLeader::fetched(const FollowerFetch& fetch, LogBounds log, Inst
     return result;
 }
 
+void PartitionLeader::await_fetches(Instant now) {
+    for (auto& follower : followers_) follower.awaited_since = follower.awaited_since.value_or(now);
+}
+
 void PartitionLeader::followed(const FollowerFetch& fetch) {
-    if (auto* follower = find(fetch.follower))
+    if (auto* follower = find(fetch.follower)) {
         follower->followed_after = std::max(follower->followed_after, fetch.sent_after);
+        follower->awaited_since.reset();
+    }
 }
 
 bool PartitionLeader::may_have_left(BrokerId replica, Instant time) const {

@@ -108,6 +108,7 @@ struct Follower {
     Instant last_fetch;
     Offset leader_end_then{-1};  // The leader's log end offset at its last fetch.
     Instant followed_after;      // It still followed in this leader epoch after this time.
+    std::optional<Instant> awaited_since;  // For a fetch that confirms the leader.
 };
 
 // A change of the in-sync replicas, requested from the controller.
@@ -172,6 +173,8 @@ public:
     // Handles a fetch of a follower whose log does not diverge. Returns NOT_LEADER_OR_FOLLOWER if
     // the broker is not a replica, or is an outdated incarnation.
     Fetched fetched(const FollowerFetch& fetch, LogBounds log, Instant now);
+    // Begins to wait for a fetch of each follower. One that sends none lags from now on.
+    void await_fetches(Instant now);
     // Handles each read for such a fetch, also of a position that has not changed.
     void followed(const FollowerFetch& fetch);
     // Whether a replica that could be elected may have stopped following by `time`.

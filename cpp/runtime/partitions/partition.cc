@@ -170,12 +170,14 @@ io::Task<ErrorCode> Partition::confirm_leadership(std::uint32_t reign, Instant d
     const auto self = shared_from_this();
     if (SABOTAGED("former-leader-answers-duplicates")) co_return ErrorCode::none;
     leadership_doubted_ = storage_->ports->clock.now();
+    leader_->await_fetches(*leadership_doubted_);
     changed(PartitionObserver::Interest::appended_records);  // Wakes the followers' fetches.
     const Waiter waiter{Offset(0), Offset(0), Offset(0), nullptr, Offset(0), leadership_doubted_};
     const auto error = co_await wait_for(waiter, reign, deadline);
     if (std::ranges::none_of(waiters_, [](const Waiter& each) { return each.led_at.has_value(); }))
         leadership_doubted_.reset();
-    co_return error;
+    // Below min.insync.replicas, a replica that has left can be elected (KIP-966).
+    co_return error == ErrorCode::none ? leader_->enough_replicas() : error;
 }
 
 io::Task<ErrorCode> Partition::wait_for(Waiter waiter, std::uint32_t reign, Instant deadline) {
@@ -229,8 +231,9 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
     auto readable =
         leader_->readable(place, isolation, bounds(), Offset(0),
                           end_of_epoch(place.last_fetched_epoch), replication::Reader::follower);
-    if (is_new && readable.error == ErrorCode::none && !readable.diverging)
-        readable.error = note_follower(fetch);
+    const bool follows = readable.error == ErrorCode::none && !readable.diverging;
+    if (follows) leader_->followed(fetch);
+    if (follows && is_new) readable.error = note_follower(fetch);
     // Producers wait for every follower that the high watermark waits for, so it is not throttled.
     auto& clock = storage_->ports->clock;
     const bool is_awaited = leader_->waits_for(fetch.follower, clock.now());
@@ -246,8 +249,7 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
                          keeps_up ? log::Checks::unless_recent : log::Checks::all, is_awaited);
     outcome.throttled = throttled;
     outcome.held_back = held_back;
-    if (leadership_doubted_ && readable.error == ErrorCode::none && !readable.diverging) {
-        leader_->followed(fetch);
+    if (leadership_doubted_ && follows) {
         outcome.awaits_next_fetch = leader_->may_have_left(fetch.follower, *leadership_doubted_);
         wake(false);
     }

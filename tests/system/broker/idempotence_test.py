@@ -209,3 +209,15 @@ def test_a_transaction_stays_open_when_its_records_are_deleted(ending, segments)
             broker.start()
             assert admin.describe_producers([("open", 0)]) == before
             assert producer.send("open", b"2").result(30).offset == 4
+
+
+@pytest.mark.parametrize("slots", [1000, 0], ids=["with fetch sessions", "without"])
+def test_the_followers_confirm_a_retry_in_a_transaction(slots):
+    config = {"max.incremental.fetch.session.cache.slots": slots}
+    with pabal.Cluster(brokers=3, config=config) as cluster:
+        topic = cluster.create_topic("orders", partitions=1)
+        with cluster.producer(transactional_id="shop") as producer, producer.transaction():
+            with cluster.lose_response("Produce"):
+                assert producer.send("orders", "tea").result().offset == 0
+            assert producer.send("orders", "cake").result().offset == 1
+        assert topic.read().values == ["tea", "cake"]

@@ -74,6 +74,18 @@ TEST(PartitionLeader, fetches_that_waited_in_the_socket_do_not_confirm_it) {
     EXPECT_TRUE(read(14, 14));
 }
 
+TEST(PartitionLeader, a_follower_that_does_not_confirm_it_lags) {
+    auto leader = leader_in_epoch(0, empty, {1, 2});
+    for (const int follower : {1, 2}) leader.fetched(fetch_of(follower, 0), empty, Instant());
+    leader.await_fetches(at_second(100));
+    leader.await_fetches(at_second(120));
+    leader.followed(fetch_of(1, 0));
+    EXPECT_FALSE(leader.shrink(empty, at_second(130)));
+    const auto change = leader.shrink(empty, at_second(131));
+    ASSERT_TRUE(change);
+    EXPECT_EQ(change->in_sync.size(), 2U);
+}
+
 TEST(PartitionLeader, only_followers_in_sync_have_to_confirm_it) {
     auto leader = leader_in_epoch(0, empty, {1});
     EXPECT_FALSE(leader.led_at(at_second(1)));
