@@ -330,6 +330,9 @@ io::Task<void> JournalWriter::give_up_file() {
             co_await storage_->ports->disk.run(work);
             if (removed.ok()) {
                 journal_.reset();
+                // What was forgotten during the removal has gone with the file.
+                pending_.clear();
+                pending_bytes_ = 0;
                 earlier_frames_ += std::exchange(next_frame_, 1);
                 count_done(enqueued_ - done_);
                 break;

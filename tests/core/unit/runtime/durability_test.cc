@@ -225,6 +225,34 @@ TEST(Durability, a_kill_ends_a_deletion_that_waits_for_the_journal) {
     EXPECT_EQ(world.partitions->topic("orders"), nullptr);
 }
 
+TEST(Durability, a_topic_is_deleted_while_the_journal_is_being_removed) {
+    for (int microseconds = 0; microseconds < 2000; microseconds += 50) {
+        DataWorld world;
+        ASSERT_TRUE(world.start().ok());
+        std::vector<TopicId> topics;
+        for (const auto* name : {"orders", "bills"}) {
+            topics.push_back(world.create_topic(name, 1, synced_topic));
+            for (const auto* value : {"flushed", "journaled"})
+                ASSERT_EQ(world.produce(world.partition(name), {value}), ErrorCode::none);
+        }
+        const auto remove_topic = [&](TopicId id) {
+            wire::RemoveTopicRecord removal;
+            removal.topic_id = id;
+            world.apply({removal});
+        };
+        // The first deletion removes the journal after 50 ms, when the other log is flushed.
+        const Instant second = world.ports->clock.now() + Duration::milliseconds(50) +
+                               Duration::microseconds(microseconds);
+        remove_topic(topics[0]);
+        world.ports->clock.at(second, [] {});
+        world.wait([&] { return world.ports->clock.now() >= second; });
+        remove_topic(topics[1]);
+        world.wait([&] { return !world.exists(journal_path); });
+        EXPECT_EQ(world.partitions->topic("bills"), nullptr);
+        world.stop();
+    }
+}
+
 TEST(Durability, the_journal_is_replayed_although_a_topic_id_is_lost) {
     const std::string path = "/data/orders-0/partition.metadata";
     for (const std::string_view loss : {"unreadable", "zeroed", "missing"}) {
