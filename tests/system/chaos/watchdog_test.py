@@ -54,7 +54,8 @@ def test_only_a_hung_broker_with_replicas_sends_clients_away(
     with ExitStack() as stack:
         # The cases run together, so that those with an effect time those without.
         def first_broker(name: str, replicas: list[int], **options: Any) -> pabal.Broker:
-            cluster = pabal.Cluster(data_dir=tmp_path / name, config={"pabal.shards": 2}, **options)
+            spread = {"pabal.shards": 2, "pabal.shards.balance.interval.ms": 0}
+            cluster = pabal.Cluster(data_dir=tmp_path / name, config=spread, **options)
             stack.enter_context(cluster).add_broker()
             with cluster.admin() as admin:
                 admin.create_topic("orders", replicas=[replicas] * 2)
