@@ -33,6 +33,7 @@ ALLOWED = re.compile(
     r"|kerberos::"  # The same, with Kerberos.
     r"|broker::Security::want_new_keys"  # A login with an unknown key.
     r"|broker::Imitation::"  # A cluster for tests answers as an older Kafka.
+    r"|client::(list_brokers|lists_address)"  # A client checks on a broker that is silent.
     r"|controller::Electable::"  # A follower joins the in-sync replicas.
     r"|group::check_share_member_id"  # A share session begins.
     r"|group::ShareGroup::time_to_reconnect"  # A connection ends.
