@@ -34,6 +34,11 @@ class Fact(NamedTuple):
     partition: int
     offset: int
 
+    def may_share_client(self, other: Fact) -> bool:
+        """Whether one client can have caused both, since processes are not always looked up."""
+        processes = {self.process, other.process} - {0}
+        return self.client_id == other.client_id and len(processes) <= 1
+
 
 class Clients:
     """The facts about the clients of one cluster. Each call first reads the new ones."""
@@ -107,11 +112,11 @@ class Clients:
         with self._updated():
             if (group, topic_id, partition) not in self._uncommitted:
                 return None
-            clients = {(fact.process, fact.client_id) for fact in self._members[group].values()}
+            members = self._members[group].values()
             offsets = [
                 fetch.offset
                 for fetch in self._fetches[topic_id, partition]
-                if (fetch.process, fetch.client_id) in clients
+                if any(map(fetch.may_share_client, members))
                 if fetch.position > self._joined[group]
             ]
         return min(offsets, default=None)
@@ -130,7 +135,7 @@ class Clients:
         match self.members(group, [member]):
             case [joined] if joined.member == member:
                 return any(
-                    (fetch.process, fetch.client_id) == (joined.process, joined.client_id)
+                    fetch.may_share_client(joined)
                     for fetch in self._fetches[topic_id, partition]
                     if fetch.position > joined.position
                 )

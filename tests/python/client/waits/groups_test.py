@@ -273,3 +273,23 @@ def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_to
             pabal_topic.assert_count(0, after="late")
         with pytest.raises(AssertionError, match="has skipped input"):
             pabal_cluster.group("late").wait_until_committed()
+
+
+def test_a_timeline_that_opens_before_a_members_first_fetch_hides_no_fetch():
+    with Cluster() as cluster, ThreadPoolExecutor() as threads:
+        orders = cluster.create_topic("orders", partitions=1)
+        orders.write(["tea", "cake"])
+
+        def take_one(name):
+            with cluster.consumer(orders, group="bills", client_id=name) as consumer:
+                next(iter(consumer))
+
+        with cluster.delay_response("OffsetFetch", "1h", client_id="ann") as held:
+            first = threads.submit(take_one, "ann")
+            held.wait()
+            # From now on, the brokers look up the process of each client.
+            with cluster.timeline():
+                pass
+        first.result()
+        take_one("bob")
+        cluster.group("bills").wait_until_committed()
