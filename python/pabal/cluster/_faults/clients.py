@@ -34,11 +34,6 @@ class Fact(NamedTuple):
     partition: int
     offset: int
 
-    def may_share_client(self, other: Fact) -> bool:
-        """Whether one client can have caused both, since processes are not always looked up."""
-        processes = {self.process, other.process} - {0}
-        return self.client_id == other.client_id and len(processes) <= 1
-
 
 class Clients:
     """The facts about the clients of one cluster. Each call first reads the new ones."""
@@ -116,7 +111,7 @@ class Clients:
             offsets = [
                 fetch.offset
                 for fetch in self._fetches[topic_id, partition]
-                if any(map(fetch.may_share_client, members))
+                if any(_may_share_client(fetch, member) for member in members)
                 if fetch.position > self._joined[group]
             ]
         return min(offsets, default=None)
@@ -135,7 +130,7 @@ class Clients:
         match self.members(group, [member]):
             case [joined] if joined.member == member:
                 return any(
-                    fetch.may_share_client(joined)
+                    _may_share_client(fetch, joined)
                     for fetch in self._fetches[topic_id, partition]
                     if fetch.position > joined.position
                 )
@@ -184,6 +179,11 @@ class Clients:
                 self._fetches[fact.topic_id, fact.partition].append(fact)
             case "written":
                 self._writers[fact.name].add(fact.process)
+
+
+def _may_share_client(one: Fact, other: Fact) -> bool:
+    """Whether one client can have caused both, since processes are not always looked up."""
+    return one.client_id == other.client_id and len({one.process, other.process} - {0}) <= 1
 
 
 def _matches(pattern: str, topic: str) -> bool:
