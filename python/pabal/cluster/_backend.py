@@ -90,6 +90,10 @@ class Backend(ABC):
     ) -> dict[str, Any]:
         """Return all arguments of one of pabal's clients. A login in ``config`` comes first."""
 
+    def await_fencing(self, client: requests.Client) -> None:
+        """Wait until new partitions would avoid the brokers that are known to be down."""
+        self.check_open()
+
     @abstractmethod
     def await_new_topic(self, name: str, topic_id: str) -> None:
         """Wait until the brokers know a topic that `BaseCluster.create_topic` has created."""

@@ -334,6 +334,7 @@ class BaseCluster(Connected):
             requests.existing_topics.check_retention(client, name, properties, exist_ok=exist_ok)
         if flag(replace, "replace") and not (exist_ok or dry_run):
             self._backend.announce_deletion(name)
+        self._backend.await_fencing(client)
         topic_id = requests.existing_topics.create(
             client,
             name,

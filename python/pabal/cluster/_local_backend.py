@@ -19,7 +19,14 @@ from pabal._protocol.like_kafka import checked_like_kafka
 from pabal._protocol.properties import broker_properties
 from pabal.cluster import _closing
 from pabal.cluster._backend import PLAN_SECONDS, Backend
-from pabal.cluster._broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
+from pabal.cluster._broker import (
+    Broker,
+    BrokerRun,
+    Isolation,
+    raise_crashes,
+    serving_ids,
+    start_brokers,
+)
 from pabal.cluster._broker_changes import Roster
 from pabal.cluster._clock import Clock
 from pabal.cluster._defaults import default_properties, keeping_properties, operating_client_id
@@ -355,6 +362,16 @@ class LocalBackend(Backend):
             return with_frozen_last(arguments, lambda one: any(b._is_among(one) for b in paused))
         return arguments
 
+    def await_fencing(self, client: Client) -> None:
+        down = {broker.id for broker in self.brokers} - serving_ids(self.brokers)
+        if down and self.quorum.has_majority(self.brokers) and not self.network.may_lag:
+            wait_until(
+                lambda: down.isdisjoint(requests.cluster.running_brokers(client)),
+                self.brokers,
+                what="the controller's list of running brokers",
+                timeout=client.left,
+            )
+
     def await_new_topic(self, name: str, topic_id: str) -> None:
         self.created_topics.add(name)
         self.await_topic(name, topic_id, 1)
@@ -385,8 +402,7 @@ class LocalBackend(Backend):
         self.check_open()
 
         def is_noticed() -> bool:
-            running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
-            return set(requests.cluster.running_brokers(self.admin())) == running
+            return set(requests.cluster.running_brokers(self.admin())) == serving_ids(self.brokers)
 
         if not self.network.may_lag:
             wait_until(

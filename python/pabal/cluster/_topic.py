@@ -1003,6 +1003,7 @@ class Topic(TopicHandle):
         admin = self._admin().within(seconds(timeout, "timeout"))
         total, is_trial = whole(total, "total", -INT32, INT32), flag(dry_run, "dry_run")
         requests.own_topics.guard(admin, "add partitions to", [self._name], force)
+        self._site.await_fencing(admin)
         try:
             requests.topics.add_partitions(admin, self._name, total, validate_only=is_trial)
         except InvalidPartitionsError as error:

@@ -190,6 +190,7 @@ def add_partition(bench: Bench) -> Outcome:
     topic, client = bench.subject.topic, _client(bench)
     requests.own_topics.guard(client, "add partitions to", [topic], False)
     total = len(requests.topics.describe(client, topic).partitions) + 1
+    bench.subject.backend.await_fencing(client)
     requests.topics.add_partitions(client, topic, total)
     message = f"Added partition {total - 1}. Old records stay, but many keys now go elsewhere."
     held = f"{bench.python()}.topic({topic!r})"

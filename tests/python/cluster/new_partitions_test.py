@@ -1,0 +1,33 @@
+"""New partitions avoid a broker that the cluster has just lost."""
+
+import pytest
+
+import pabal
+
+
+@pytest.fixture
+def cluster():
+    with pabal.Cluster(brokers=3) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize("lost", range(3))
+def test_a_new_topic_avoids_a_killed_broker(cluster, lost):
+    cluster.broker(lost).kill()
+    topic = cluster.create_topic("orders", partitions=3, replication_factor=1)
+    assert {one.leader for one in topic.describe()} == {0, 1, 2} - {lost}
+
+
+@pytest.mark.parametrize("lose", [pabal.cluster.Broker.kill, pabal.cluster.Broker.pause])
+def test_added_partitions_avoid_a_lost_broker(cluster, lose):
+    topic = cluster.create_topic("orders", partitions=1, replication_factor=1)
+    lost = cluster.broker((topic.describe()[0].leader + 1) % 3)
+    lose(lost)
+    topic.add_partitions(total=4)
+    assert {one.leader for one in topic.describe()} == {0, 1, 2} - {lost.id}
+
+
+def test_a_new_topic_may_still_need_a_killed_broker(cluster):
+    cluster.broker(0).kill()
+    (partition,) = cluster.create_topic("orders", partitions=1, replication_factor=3).describe()
+    assert (sorted(partition.replicas), sorted(partition.isr)) == ([0, 1, 2], [1, 2])
