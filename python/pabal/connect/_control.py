@@ -7,7 +7,7 @@ import json
 import math
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Literal, Self
 
@@ -100,7 +100,9 @@ class Connectors(Connected):
         self._new_secrets = partial(Secrets, list(secret_folders), secret_variables)
         self._timeout = seconds(timeout, "timeout")
         self._closed = False
-        self._rejected: dict[tuple[str, str], int] = {}  # At the last wait, by run and worker.
+        # The counts at the last wait, by run and worker.
+        self._rejected: dict[tuple[str, str], int] = {}
+        self._lost: dict[tuple[str, str], int] = {}
         settings = self._new_secrets().resolve(settings)
         check_settings(settings)
         self._clients = Clients(*located(bootstrap_servers, settings), self._timeout)
@@ -332,13 +334,15 @@ class Connectors(Connected):
         retries : int, optional
             Give up when a task has been retried in vain this many times in a row.
         on_error : {"raise", "skip"}
-            With "skip", the wait also succeeds if records have become dead letters.
+            With "skip", the wait also succeeds if records have become dead letters, or were
+            deleted before a sink read them.
 
         Raises
         ------
         ConnectorFailed
             If a connector has failed, or is paused or stopped. Or, after all the rest is copied,
-            if one has `ConnectorStatus.problems`, or has rejected records since the last wait.
+            if one has `ConnectorStatus.problems`, or has rejected or missed records since the
+            last wait.
         TimeoutError
             If it takes too long. The message has the state and the last error.
         """
@@ -357,23 +361,33 @@ class Connectors(Connected):
             for status in statuses.values()
             for what, reason in status.problems.items()
         ]
-        for name, status in statuses.items():
-            if (count := self._newly_rejected(status, entries[name])) and on_error == "raise":
-                problems.append(
-                    f"connector {name} has rejected {counted(count, 'record')}: see "
-                    f'{self._dead_letters(name, entries[name])}, or pass on_error="skip"'
-                )
+        omissions = [
+            omission
+            for name, status in statuses.items()
+            for omission in self._new_omissions(status, entries[name])
+        ]
+        if on_error == "raise":
+            problems += [f'{omission}, or pass on_error="skip"' for omission in omissions]
         if problems:
             raise ConnectorFailed("\n".join(problems))
 
-    def _newly_rejected(self, status: ConnectorStatus, entry: Entry) -> int:
-        """Return the number of a connector's dead letters that no wait has seen yet."""
-        count = 0
+    def _new_omissions(self, status: ConnectorStatus, entry: Entry) -> Iterator[str]:
+        """Describe the records that a connector has not copied, and that no wait has reported."""
+        rejected = lost = 0
         for planned, task in zip(entry.tasks, status.tasks, strict=True):
-            seen = self._rejected.get(place := (planned.run, task.worker_id), 0)
-            count += task.rejected - seen if task.rejected >= seen else task.rejected
-            self._rejected[place] = task.rejected
-        return count
+            place = planned.run, task.worker_id
+            rejected += _growth(self._rejected, place, task.rejected)
+            lost += _growth(self._lost, place, task.details.get("lost_offsets", 0))
+        if rejected:
+            yield (
+                f"connector {status.name} has rejected {counted(rejected, 'record')}: see "
+                f"{self._dead_letters(status.name, entry)}"
+            )
+        if lost:
+            yield (
+                f"connector {status.name} has missed up to {counted(lost, 'record')}, deleted "
+                "before it read them: raise the retention of its topics"
+            )
 
     def _dead_letters(self, name: str, entry: Entry) -> str:
         try:
@@ -536,6 +550,12 @@ class Connectors(Connected):
     def __repr__(self) -> str:
         group = "alone" if self.group is None else f"group={self.group!r}"
         return f"<pabal.connect.{type(self).__name__} {group}{' closed' if self._closed else ''}>"
+
+
+def _growth[K](seen: dict[K, int], place: K, count: int) -> int:
+    """Note a task's count, and return how much it has grown. It starts at 0 after a restart."""
+    before, seen[place] = seen.get(place, 0), count
+    return count - before if count >= before else count
 
 
 def _sink_part(at: TopicPartition) -> Part:

@@ -79,6 +79,8 @@ def test_records_that_are_deleted_unread_are_reported(
     with cluster.admin() as admin:
         admin.delete_records({("orders", 0): 8})
     worker.resume("out")
+    with pytest.raises(ConnectorFailed, match=r'out has missed up to \d records.*on_error="skip"'):
+        worker.wait_until_caught_up(retries=0)
     worker.wait_until_caught_up(retries=0)
     (task,) = worker.status("out").tasks
     assert task.details["lost_offsets"] == 10 - task.records > 0
