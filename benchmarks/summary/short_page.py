@@ -38,7 +38,7 @@ CLIENTS = {
 STARTS = (
     (START, "milliseconds", "start, until the first acknowledgement"),
     (START, "megabytes", "memory of an idle broker"),
-    ("failover of a leader", "milliseconds", "no acknowledgements after a leader is killed"),
+    ("failover of a leader", "milliseconds", "pause in acknowledgements after a leader is killed"),
     ("failover of the controller", "milliseconds", "the same, if it is also the active controller"),
 )
 OF_BROKERS, OF_CLIENTS = ("rate", "cost", "p99"), ("rate", "cost")
