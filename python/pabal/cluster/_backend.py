@@ -91,7 +91,7 @@ class Backend(ABC):
         """Return all arguments of one of pabal's clients. A login in ``config`` comes first."""
 
     def await_fencing(self, client: requests.Client) -> None:
-        """Wait until new partitions would avoid the brokers that are known to be down."""
+        """Wait briefly until new partitions would avoid the brokers that are known to be down."""
         self.check_open()
 
     @abstractmethod

@@ -291,7 +291,8 @@ class BaseCluster(Connected):
     ) -> Topic:
         """Create a topic, and return when every partition has a leader and all brokers know it.
 
-        The call waits at most three seconds for a broker that is cut off from the others.
+        The call waits at most three seconds for a broker that is cut off from the others, and as
+        long for the controller to notice a killed one, which the partitions then avoid.
 
         Parameters
         ----------
@@ -332,9 +333,9 @@ class BaseCluster(Connected):
         properties = topic_properties(config, retention, compact)
         if retention is not None:
             requests.existing_topics.check_retention(client, name, properties, exist_ok=exist_ok)
+        self._backend.await_fencing(client)
         if flag(replace, "replace") and not (exist_ok or dry_run):
             self._backend.announce_deletion(name)
-        self._backend.await_fencing(client)
         topic_id = requests.existing_topics.create(
             client,
             name,

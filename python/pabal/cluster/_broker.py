@@ -457,11 +457,6 @@ def _has_crashed(process: ServerProcess) -> bool:
     return process.unasked_end is not None and process.unasked_end.is_crash
 
 
-def serving_ids(brokers: Iterable[Broker]) -> set[int]:
-    """The ids of the brokers that run, and are not paused."""
-    return {broker.id for broker in brokers if broker.is_running and not broker.is_paused}
-
-
 def raise_crashes(brokers: Iterable[Broker]) -> None:
     """Raise an error if a process of these brokers has crashed, even if it was started again."""
     processes = (process for broker in brokers for process in broker._processes)

@@ -19,14 +19,7 @@ from pabal._protocol.like_kafka import checked_like_kafka
 from pabal._protocol.properties import broker_properties
 from pabal.cluster import _closing
 from pabal.cluster._backend import PLAN_SECONDS, Backend
-from pabal.cluster._broker import (
-    Broker,
-    BrokerRun,
-    Isolation,
-    raise_crashes,
-    serving_ids,
-    start_brokers,
-)
+from pabal.cluster._broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
 from pabal.cluster._broker_changes import Roster
 from pabal.cluster._clock import Clock
 from pabal.cluster._defaults import default_properties, keeping_properties, operating_client_id
@@ -53,7 +46,12 @@ lazy from pabal.cluster._faults.target import known_broker
 lazy from pabal.cluster._fetch_counters import FetchCounters
 lazy from pabal.cluster._keyring import Keyring
 lazy from pabal.cluster._racks import rack_names
-lazy from pabal.cluster._waiting import wait_for_brokers, wait_for_topic, wait_until
+lazy from pabal.cluster._waiting import (
+    wait_for_brokers,
+    wait_for_fencing,
+    wait_for_topic,
+    wait_until,
+)
 lazy from pabal.cluster.timeline import Timeline
 
 __all__ = ["LocalBackend"]
@@ -363,14 +361,8 @@ class LocalBackend(Backend):
         return arguments
 
     def await_fencing(self, client: Client) -> None:
-        down = {broker.id for broker in self.brokers} - serving_ids(self.brokers)
-        if down and self.quorum.has_majority(self.brokers) and not self.network.may_lag:
-            wait_until(
-                lambda: down.isdisjoint(requests.cluster.running_brokers(client)),
-                self.brokers,
-                what="the controller's list of running brokers",
-                timeout=client.left,
-            )
+        if not self.like_kafka:  # Kafka notices a dead broker only when its session ends.
+            wait_for_fencing(self.brokers, client)
 
     def await_new_topic(self, name: str, topic_id: str) -> None:
         self.created_topics.add(name)
@@ -402,7 +394,8 @@ class LocalBackend(Backend):
         self.check_open()
 
         def is_noticed() -> bool:
-            return set(requests.cluster.running_brokers(self.admin())) == serving_ids(self.brokers)
+            running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
+            return set(requests.cluster.running_brokers(self.admin())) == running
 
         if not self.network.may_lag:
             wait_until(

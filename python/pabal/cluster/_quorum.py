@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pabal._base.real_time import attempts, time_until
-from pabal.cluster._broker import Broker, serving_ids
+from pabal.cluster._broker import Broker
 from pabal.errors import (
     BrokerNotAvailableError,
     DuplicateVoterError,
@@ -71,18 +71,11 @@ class MetadataQuorum:
             elif len(brokers) > 1:
                 broker._config.setdefault("controller.quorum.voters", voters)
 
-    def _voters(self, brokers: Sequence[Broker]) -> set[int]:
-        controllers = {broker.id for broker in brokers if broker.is_controller}
-        return self._last_voters if self._has_dynamic_voters else controllers
-
-    def has_majority(self, brokers: Sequence[Broker]) -> bool:
-        """Whether enough voters run for the controller to change anything."""
-        voters = self._voters(brokers)
-        return len(serving_ids(brokers) & voters) > len(voters) // 2
-
     def warn_of_lost_majority(self, lost: Broker, brokers: Sequence[Broker]) -> None:
         """Say so if the loss of this broker leaves the others without a majority of the voters."""
-        voters, serving = self._voters(brokers), serving_ids(brokers)
+        controllers = {broker.id for broker in brokers if broker.is_controller}
+        voters = self._last_voters if self._has_dynamic_voters else controllers
+        serving = {broker.id for broker in brokers if broker.is_running and not broker.is_paused}
         majority = len(voters) // 2 + 1
         if serving and lost.id in voters and len(serving & voters) == majority - 1:
             logging.getLogger("pabal").warning(

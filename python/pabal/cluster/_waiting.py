@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Coroutine, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TypeVar
 
 from pabal._base.real_time import attempts, monotonic, time_until
@@ -16,7 +16,13 @@ from pabal.cluster._remote_broker import RemoteBroker
 from pabal.errors import PabalError
 lazy from pabal._client.waits.loop import WaitTimeoutError, first_failure
 
-__all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
+__all__ = [
+    "wait_for_brokers",
+    "wait_for_fencing",
+    "wait_for_topic",
+    "wait_until",
+    "wait_until_in_sync",
+]
 
 T = TypeVar("T")
 B = TypeVar("B", Broker, RemoteBroker)
@@ -119,6 +125,18 @@ def wait_for_brokers(
                 return
             late = f"broker {broker.id} did not update {what} in time"
             raise TimeoutError(f"{late}: {failure}" if failure else late) from failure
+
+
+def wait_for_fencing(brokers: Sequence[Broker], client: Client) -> None:
+    """Return when the controller lists no broker that is down, or after three seconds.
+
+    This leaves at least half of the client's time to the request that follows.
+    """
+    for left in attempts(monotonic() + min(client.left / 2, _LONGEST_PROPAGATION)):
+        down = {broker.id for broker in brokers if not broker.is_running}
+        with suppress(PabalError):
+            if not down or down.isdisjoint(requests.cluster.running_brokers(client.within(left))):
+                return
 
 
 def wait_for_topic(

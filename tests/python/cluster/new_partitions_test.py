@@ -18,11 +18,10 @@ def test_a_new_topic_avoids_a_killed_broker(cluster, lost):
     assert {one.leader for one in topic.describe()} == {0, 1, 2} - {lost}
 
 
-@pytest.mark.parametrize("lose", [pabal.cluster.Broker.kill, pabal.cluster.Broker.pause])
-def test_added_partitions_avoid_a_lost_broker(cluster, lose):
+def test_added_partitions_avoid_a_killed_broker(cluster):
     topic = cluster.create_topic("orders", partitions=1, replication_factor=1)
     lost = cluster.broker((topic.describe()[0].leader + 1) % 3)
-    lose(lost)
+    lost.kill()
     topic.add_partitions(total=4)
     assert {one.leader for one in topic.describe()} == {0, 1, 2} - {lost.id}
 
@@ -31,3 +30,11 @@ def test_a_new_topic_may_still_need_a_killed_broker(cluster):
     cluster.broker(0).kill()
     (partition,) = cluster.create_topic("orders", partitions=1, replication_factor=3).describe()
     assert (sorted(partition.replicas), sorted(partition.isr)) == ([0, 1, 2], [1, 2])
+
+
+def test_a_broker_that_the_controller_does_not_notice_prevents_no_topic():
+    settings = {"broker.session.timeout.ms": 600_000}
+    with pabal.Cluster(brokers=3, like_kafka=True, config=settings) as cluster:
+        cluster.broker((cluster.controller().id + 1) % 3).kill()
+        (partition,) = cluster.create_topic("orders", 1, 3).describe()
+        assert sorted(partition.isr) == [0, 1, 2]
