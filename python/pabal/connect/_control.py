@@ -386,7 +386,7 @@ class Connectors(Connected):
         if lost:
             yield (
                 f"connector {status.name} has missed up to {counted(lost, 'record')}, deleted "
-                "before it read them: raise the retention of its topics"
+                "before it read them: see its log for the topics, and check their retention"
             )
 
     def _dead_letters(self, name: str, entry: Entry) -> str:

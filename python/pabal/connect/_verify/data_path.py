@@ -65,6 +65,8 @@ class Flow:
                 reasons.append(f"{name} does not copy it: {problem}")
             elif status.rejected:
                 reasons.append(f"{name} has rejected {counted(status.rejected, 'record')}")
+            elif any("lost_offsets" in task.details for task in status.tasks):
+                reasons.append(f"records were deleted before {name} read them")
         return [f"possible cause: {reason}" for reason in reasons]
 
     def catch_up(self) -> None:
