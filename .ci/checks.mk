@@ -199,7 +199,7 @@ check-bare: micromamba
 	sh cmake/check_bare_system.sh bookworm
 	sh cmake/check_bare_system.sh trixie
 
-build/.system-aarch64: build/.system-clang cmake/aarch64_libraries.sh
+build/.system-aarch64: build/.system-clang cmake/aarch64_libraries.sh | micromamba
 	sh cmake/system_packages.sh --packages binutils-aarch64-linux-gnu qemu-user
 	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@
