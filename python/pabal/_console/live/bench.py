@@ -42,6 +42,7 @@ class _Backend(Protocol):
     deletion_listeners: list[Callable[[str], None]]
 
     def admin(self) -> Client: ...
+    def await_fencing(self, client: Client) -> None: ...
 
 
 class Subject(NamedTuple):
