@@ -25,6 +25,7 @@ from pathlib import Path
 from public_calls import Scene, members_of
 
 import pabal
+from pabal._host import exit_status
 
 HANG_SECONDS = 240
 THREAD_COUNT = 5
@@ -130,6 +131,7 @@ def play(seed: int, is_verbose: bool) -> None:
     faulthandler.enable()
     warnings.simplefilter("ignore")
     logging.disable()
+    exit_status.keep()  # The last round may leave records for brokers that it has killed.
     dice, outcomes = random.Random(seed), Counter()
     casts = list(CASTS[seed % 2 :: 2])
     dice.shuffle(casts)
