@@ -16,6 +16,13 @@ protected:
     TimerId note_at(Instant when, const std::string& name) {
         return clock().at(when, [this, name] { notes_.push_back(name); });
     }
+    // Ends after the timers before `when`. A Sleep would end at once if that time had passed.
+    Task<void> timers_until(Instant when) {
+        Gate gate(clock());
+        clock().at(when, [&gate] { gate.open(); });
+        auto passed = gate.opened(Instant::never());
+        co_await passed;
+    }
     std::vector<std::string> notes_;
 };
 
@@ -27,8 +34,7 @@ TEST_P(ClockContract, timers_fire_in_order_of_time_then_of_creation) {
         note_at(start + Duration::milliseconds(4), "d");
         note_at(start + Duration::milliseconds(3), "b");
         EXPECT_TRUE(notes_.empty());
-        Sleep sleep(clock(), start + Duration::milliseconds(5));
-        co_await sleep;
+        co_await timers_until(start + Duration::milliseconds(5));
         EXPECT_GE(clock().now(), start + Duration::milliseconds(5));
         EXPECT_EQ(notes_, (std::vector<std::string>{"a", "b", "c", "d"}));
     });
@@ -50,8 +56,7 @@ TEST_P(ClockContract, a_timer_in_the_past_fires_after_the_call) {
         note_at(clock().now(), "now");
         note_at(Instant::from_nanoseconds(1), "past");
         EXPECT_TRUE(notes_.empty());
-        Sleep sleep(clock(), after(Duration::milliseconds(1)));
-        co_await sleep;
+        co_await timers_until(after(Duration::milliseconds(1)));
         EXPECT_EQ(notes_.size(), 2u);
     });
 }
@@ -66,8 +71,7 @@ TEST_P(ClockContract, a_cancelled_timer_never_fires) {
         clock().cancel(cancelled);
         clock().cancel(0);
         clock().cancel(~TimerId{0});
-        Sleep sleep(clock(), when + Duration::milliseconds(1));
-        co_await sleep;
+        co_await timers_until(when + Duration::milliseconds(1));
         EXPECT_EQ(notes_, std::vector<std::string>{"kept"});
     });
 }
@@ -81,8 +85,7 @@ TEST_P(ClockContract, a_timer_can_cancel_another_due_timer) {
             clock().cancel(second);
         });
         second = note_at(when, "second");
-        Sleep sleep(clock(), when + Duration::milliseconds(1));
-        co_await sleep;
+        co_await timers_until(when + Duration::milliseconds(1));
         EXPECT_EQ(notes_, std::vector<std::string>{"first"});
     });
 }
@@ -90,13 +93,11 @@ TEST_P(ClockContract, a_timer_can_cancel_another_due_timer) {
 TEST_P(ClockContract, the_id_of_a_fired_timer_does_not_cancel_a_later_one) {
     run([this]() -> Task<void> {
         const TimerId spent = note_at(clock().now(), "spent");
-        Sleep sleep(clock(), after(Duration::milliseconds(1)));
-        co_await sleep;
+        co_await timers_until(after(Duration::milliseconds(1)));
         const TimerId next = note_at(after(Duration::milliseconds(1)), "next");
         EXPECT_NE(spent, next);
         clock().cancel(spent);
-        Sleep again(clock(), after(Duration::milliseconds(2)));
-        co_await again;
+        co_await timers_until(after(Duration::milliseconds(2)));
         EXPECT_EQ(notes_, (std::vector<std::string>{"spent", "next"}));
     });
 }
