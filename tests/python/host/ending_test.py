@@ -176,6 +176,25 @@ def test_a_script_fails_if_the_error_of_a_send_has_never_reached_it(cluster, tmp
     assert (tmp_path / "report").read_text() == "done"
 
 
+def test_the_exit_leaves_no_thread_within_a_warning(cluster, tmp_path):
+    """Python holds a lock while it shows a warning, and the exit stops threads where they are."""
+    cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
+    code = """
+import _thread, os, warnings
+main = threading.get_ident()
+warnings.showwarning = lambda *_: threading.get_ident() == main or os._exit(3)
+
+def start_and_join(function, arguments):
+    in_thread(lambda: function(*arguments))
+
+_thread.start_new_thread = start_and_join
+send(pabal.Producer(sys.argv[1], linger_ms=3_600_000))
+"""
+    command = [sys.executable, "-c", REFUSED + code, cluster.bootstrap_servers]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60, check=False)
+    assert done.returncode == 1, done.stderr
+
+
 def test_the_status_of_pytest_stays_that_of_its_tests(cluster, tmp_path):
     cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
     send = f"pabal.Producer({cluster.bootstrap_servers!r}).send('notes', 'x' * 2000)"

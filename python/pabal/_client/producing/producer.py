@@ -962,17 +962,17 @@ def deliver_the_rest(core: _core.Producer) -> None:
 
 
 def _deliver(core: _core.Producer) -> None:
+    """Wait for the deliveries. The core logs their failures, and `unreported` fails the program.
+
+    This must not warn: the exit may stop this thread while it holds the lock of `warnings`.
+    """
     try:
-        while (failures := core.flush(_SLICE_SECONDS)) is None:
+        while core.flush(_SLICE_SECONDS) is None:
             core.drain()
     except RuntimeError:
         return  # The interpreter is exiting and stopped the core.
     _unclosed.discard(core)
     core.stop()
-    try:
-        raise_failures(failures)
-    except Exception as error:  # noqa: BLE001 - there is no caller to raise it to
-        warnings.warn_explicit(f"unclosed producer: {error}", RuntimeWarning, "pabal", 1)
 
 
 def _records(core: _core.Producer) -> str:
@@ -984,9 +984,8 @@ def _records(core: _core.Producer) -> str:
 def _deliver_at_exit(core: _core.Producer, _error: BaseException | None) -> None:
     with suppress(RuntimeError):  # Its thread has stopped it already.
         try:
-            if (failures := core.flush(ending.time_left())) is None:
+            if core.flush(ending.time_left()) is None:
                 raise _lost_at_exit(core)
-            raise_failures(failures)
         finally:
             core.stop()
 
