@@ -53,6 +53,7 @@ import sys
 import uuid
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
+from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import LazyImportType
@@ -335,6 +336,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(LastChecks(), "pabal-last-checks")
     search = FaultSearch(_shared(config))
     config.pluginmanager.register(search, _SEARCH)
+
+
+def pytest_plugin_registered(plugin_name: str) -> None:
+    """Load psutil for pytester, which unloads an inner run's imports. psutil would then fail."""
+    if plugin_name == "pytester":
+        import_module("psutil")
 
 
 @pytest.hookimpl(optionalhook=True)
