@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Coroutine, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from typing import TypeVar
 
 from pabal._base.real_time import attempts, monotonic, time_until
@@ -134,9 +134,12 @@ def wait_for_fencing(brokers: Sequence[Broker], client: Client) -> None:
     """
     for left in attempts(monotonic() + min(client.left / 2, _LONGEST_PROPAGATION)):
         down = {broker.id for broker in brokers if not broker.is_running}
-        with suppress(PabalError):
+        try:
             if not down or down.isdisjoint(requests.cluster.running_brokers(client.within(left))):
                 return
+        except PabalError as error:
+            if is_from_handler(error):
+                raise
 
 
 def wait_for_topic(

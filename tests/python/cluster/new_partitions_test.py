@@ -1,8 +1,12 @@
 """New partitions avoid a broker that the cluster has just lost."""
 
+import signal
+
 import pytest
 
 import pabal
+from pabal._client import requests
+from pabal._host.signals import handled_by
 
 
 @pytest.fixture
@@ -38,3 +42,14 @@ def test_a_broker_that_the_controller_does_not_notice_prevents_no_topic():
         cluster.broker((cluster.controller().id + 1) % 3).kill()
         (partition,) = cluster.create_topic("orders", 1, 3).describe()
         assert sorted(partition.isr) == [0, 1, 2]
+
+
+def test_the_wait_for_a_killed_broker_passes_on_the_error_of_a_signal_handler(cluster, monkeypatch):
+    def give_up(*_):
+        raise pabal.errors.PabalError("out of time")
+
+    cluster.broker(0).kill()
+    number = signal.SIGUSR1
+    monkeypatch.setattr(requests.cluster, "running_brokers", lambda _: signal.raise_signal(number))
+    with handled_by(give_up, number), pytest.raises(pabal.errors.PabalError, match="out of time"):
+        cluster.create_topic("orders")
