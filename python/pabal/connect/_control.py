@@ -367,7 +367,7 @@ class Connectors(Connected):
             for omission in self._new_omissions(status, entries[name])
         ]
         if on_error == "raise":
-            problems += [f'{omission}, or pass on_error="skip"' for omission in omissions]
+            problems += [f'{one}; in Python, on_error="skip" accepts that' for one in omissions]
         if problems:
             raise ConnectorFailed("\n".join(problems))
 

@@ -174,3 +174,23 @@ def test_a_single_run_fails_for_rejected_rows_and_for_tables_that_it_leaves_out(
     shop.run("create table u (id int)")
     assert "shop has a problem with public.u" in run("run shop.toml --once", 1)
     run("delete shop --release --file shop.toml")
+
+
+def test_a_single_run_fails_for_records_that_were_deleted_unread(
+    cluster: Cluster, run: Run, tmp_path: Path
+) -> None:
+    (tmp_path / "copy.toml").write_text("""
+        [connectors.copy]
+        class = "sqlite"
+        path = "copy.db"
+        topics = ["orders"]
+    """)
+    orders = cluster.create_topic("orders", exist_ok=True)
+    orders.write([{"id": 1}], partition=0)
+    run("run copy.toml --once")
+    orders.write([{"id": 2}, {"id": 3}], partition=0)
+    with cluster.admin() as admin:
+        admin.delete_records({("orders", 0): 2})
+    said = run("run copy.toml --once", 1)
+    assert "copy has missed up to 1 record" in said and "in Python" in said
+    run("run copy.toml --once")
