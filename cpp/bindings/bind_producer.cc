@@ -93,8 +93,7 @@ public:
           appender_(records_, {milliseconds_option(options, "max_block_ms"),
                                option<std::size_t>(options, "max_request_size")}) {}
     ~Producer() {
-        if (has_records_under_way()) leave_records();
-        if (!producer_ || producer_->is_inherited()) return;
+        if (producer_->is_inherited()) return;
         producer_.reset();
         end_callbacks();
     }
@@ -347,42 +346,13 @@ private:
         return sent;
     }
 
-    // Takes over the undelivered records of a producer that was garbage-collected.
-    struct Rest {};
-    Producer(Rest, Producer* left)
-        : transactional_(left->transactional_),
-          is_rest_(true),
-          producer_(std::move(left->producer_)),
-          records_(left->records_),
-          appender_(left->appender_) {}
-
-    // Records of an open transaction are excluded: it will be aborted, so they never become
-    // visible.
-    bool has_records_under_way() {
-        return producer_->is_usable() && !is_rest_ && !transactional_ && outstanding() > 0 &&
-               !is_interpreter_ending();
-    }
-    // Passes the undelivered records to Python, which keeps them until they are delivered. The
-    // interpreter lock is held, because a Python object is being destroyed.
-    void leave_records() {
-        // Preserves an exception that is being raised at the moment.
-        const py::error_scope under_way;
-        try {
-            const auto rest = std::shared_ptr<Producer>(new Producer(Rest{}, this));
-            from_package("deliver_the_rest")(rest);
-        } catch (py::error_already_set& error) {
-            error.discard_as_unraisable("a producer that was not closed");
-        }
-    }
-
     void ended(std::future<Status> call) const {
         const Status status = wait_for(call, outages().get());
         if (!status.ok()) raise(status.error());
     }
 
     const bool transactional_;
-    const bool is_rest_ = false;
-    std::unique_ptr<OwnedProducer> producer_;  // Null once `leave_records` has passed it on.
+    std::unique_ptr<OwnedProducer> producer_;
     std::shared_ptr<RecordAccumulator> records_;
     embedded::RecordAppender appender_;
 
@@ -400,19 +370,28 @@ private:
     py::object method_;
 };
 
+// An object that lives while the program can send with a producer. The garbage collector does not
+// track it, so it outlives the finalizers of a cycle, which may still send.
+struct Lease {};
+
+// What a native `send` keeps alive.
+struct Held {
+    std::shared_ptr<Producer> producer;
+    py::object lease;
+};
+
 constexpr const char* capsule_name = "pabal.producer";
 
 PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, PyObject* names,
                     bool wait, bool stands_in = false) {
     return guarded([&]() -> PyObject* {
-        auto* producer =
-            static_cast<std::shared_ptr<Producer>*>(PyCapsule_GetPointer(capsule, capsule_name));
-        if (producer == nullptr) return nullptr;
-        if (const py::object other = stands_in ? (*producer)->replacement() : py::object()) {
+        const auto* held = static_cast<Held*>(PyCapsule_GetPointer(capsule, capsule_name));
+        if (held == nullptr) return nullptr;
+        if (const py::object other = stands_in ? held->producer->replacement() : py::object()) {
             return PyObject_Vectorcall(other.ptr(), args, static_cast<std::size_t>(count), names);
         }
         SendArguments arguments(args, count, names);
-        return (*producer)->send(&arguments, wait);
+        return held->producer->send(&arguments, wait);
     });
 }
 
@@ -438,12 +417,12 @@ PyMethodDef send_at_once_definition = {
     "--\n\nLike send(), but raises BlockingIOError instead of waiting."};
 
 // Returns a function that is bound to the producer only, which makes calls as cheap as possible.
-py::object bound(const std::shared_ptr<Producer>& producer, PyMethodDef* definition) {
-    auto* kept = new std::shared_ptr<Producer>(producer);
+py::object bound(const std::shared_ptr<Producer>& producer, PyMethodDef* definition,
+                 py::object lease = {}) {
+    auto* held = new Held{.producer = producer, .lease = std::move(lease)};
     auto capsule =
-        py::reinterpret_steal<py::object>(PyCapsule_New(kept, capsule_name, [](PyObject* dying) {
-            delete static_cast<std::shared_ptr<Producer>*>(
-                PyCapsule_GetPointer(dying, capsule_name));
+        py::reinterpret_steal<py::object>(PyCapsule_New(held, capsule_name, [](PyObject* dying) {
+            delete static_cast<Held*>(PyCapsule_GetPointer(dying, capsule_name));
         }));
     if (!capsule) throw py::error_already_set();
     return py::reinterpret_steal<py::object>(PyCFunction_NewEx(definition, capsule.ptr(), nullptr));
@@ -459,6 +438,7 @@ void bind_producer(py::module_& module) {
     py::class_<DeliveryLog, std::shared_ptr<DeliveryLog>>(module, "DeliveryLog")
         .def(py::init<>())
         .def("take", &take_entries);
+    py::class_<Lease>(module, "Lease").def(py::init<>());
     py::class_<Producer, std::shared_ptr<Producer>>(module, "Producer")
         .def(py::init<const std::string&, const py::dict&>(), py::arg("bootstrap_servers"),
              py::arg("options"))
@@ -470,9 +450,9 @@ void bind_producer(py::module_& module) {
                                    return bound(self, &send_at_once_definition);
                                })
         .def("stand_in_for_send",
-             [](const std::shared_ptr<Producer>& self, const py::object& owner) {
+             [](const std::shared_ptr<Producer>& self, const py::object& owner, py::object lease) {
                  self->stand_in_for(owner);
-                 return bound(self, &stand_in_definition);
+                 return bound(self, &stand_in_definition, std::move(lease));
              })
         .def("thread_sends", &Producer::thread_sends)
         .def("all_sends", &Producer::all_sends)

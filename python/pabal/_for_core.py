@@ -8,7 +8,6 @@
 lazy from pabal._base.arguments import named, timestamp, whole
 lazy from pabal._base.duration import seconds
 lazy from pabal._base.guesses import refuse_keyword
-lazy from pabal._client.producing.producer import deliver_the_rest
 lazy from pabal._client.serializing.json_writing import SENT as sent_json
 lazy from pabal._client.serializing.json_writing import name_text as json_name
 lazy from pabal._client.serializing.key_bytes import sent_key

@@ -15,6 +15,7 @@ __all__ = ["close_clients", "open_producers", "patience", "refuse_calls"]
 _KEPT_SECONDS = 30.0  # If all brokers run, and their records outlast them.
 # Looked up instead of imported, which would slow the end of a cluster without such clients.
 _PRODUCER, _ADMIN = "pabal._client.producing.producer", "pabal.admin._admin"
+_KEEPER = "pabal._client.producing.keeper"
 
 
 def patience(brokers: Sequence[Broker], *, is_temporary: bool, is_interrupted: bool) -> float:
@@ -43,7 +44,7 @@ def close_clients(clients: Collection[Any], brokers: Sequence[Broker], limit: fl
     producers = [one for one in clients if isinstance(one, loaded(_PRODUCER, "Producer", ()))]
 
     def flush(until: float) -> None:
-        if await_deliveries := loaded(_PRODUCER, "await_deliveries"):
+        if await_deliveries := loaded(_KEEPER, "await_deliveries"):
             await_deliveries(_is_among(brokers), until)
 
     def close(client: Any) -> None:

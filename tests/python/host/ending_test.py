@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import warnings
 
 import pytest
 
@@ -29,6 +30,33 @@ fork = multiprocessing.get_context("fork")
 ENDINGS = {
     "exit": "with connect(): sys.exit(send())",
     "interrupt": "with connect(): raise KeyboardInterrupt(send())",
+    "bound send": "send = connect().send; del producer; send(sys.argv[2], b'tea')",
+    "dropped in a task": """
+import asyncio
+async def main():
+    await pabal.aio.Producer(sys.argv[1], linger_ms=3_600_000).send(sys.argv[2], b"tea")
+asyncio.run(main())
+""",
+    "dropped in a callback": """
+import atexit
+has_begun, may_end = threading.Event(), threading.Event()
+atexit.register(may_end.set)
+sent = connect().send(sys.argv[2] + "-other", b"first")
+sent.add_done_callback(lambda _: (has_begun.set(), may_end.wait(), sent.result()))
+sent.result(), has_begun.wait()
+send()
+del producer
+""",
+    "finalizer in a cycle": """
+import gc
+class Till:
+    def __del__(self):
+        self.producer.send(sys.argv[2], b"tea")
+till = Till()
+till.producer, till.itself = connect(), till
+del producer, till
+gc.collect()
+""",
     "executor": "with ProcessPoolExecutor(1, fork, connect) as pool: pool.submit(send)",
     "pool": "with fork.Pool(1, connect) as pool: pool.apply(send)",
     "thread": "fork.Process(target=send_from_a_thread).start()",
@@ -95,6 +123,9 @@ def in_thread(function):
 REFUSALS = {
     "open": ("send(producer := connect())", False),
     "collected": ("send(connect())", False),
+    "one line": ("pabal.Producer(sys.argv[1]).send('notes', 'x' * 2000)", False),
+    "bound send": ("(send := connect().send)('notes', 'x' * 2000)", False),
+    "exit handler": ("connect().close(); atexit.register(lambda: send(connect()))", False),
     "collected late": ("send(p := connect())\nwhile p.outstanding: pass\ndel p", False),
     "thread": ("threading.Thread(target=send, args=[producer := connect()]).start()", False),
     "task": ("asyncio.run(send_in_task())", False),
@@ -193,6 +224,30 @@ send(pabal.Producer(sys.argv[1], linger_ms=3_600_000))
     command = [sys.executable, "-c", REFUSED + code, cluster.bootstrap_servers]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60, check=False)
     assert done.returncode == 1, done.stderr
+
+
+def test_the_exit_waits_for_the_callbacks_of_a_dropped_producer(cluster, tmp_path):
+    code = """
+import time
+def report(sent):
+    time.sleep(0.001)
+    print(sent.result().offset, file=sys.stderr)
+connect()
+for _ in range(200):
+    producer.send(sys.argv[2], b"tea", partition=0).add_done_callback(report)
+del producer
+"""
+    topic = cluster.create_topic(fresh())
+    said = stderr_of(tmp_path, START + code, cluster.bootstrap_servers, topic.name)
+    assert sorted(map(int, said.split())) == list(range(200))
+
+
+def test_a_dropped_producer_logs_a_failure_while_the_program_goes_on(cluster, caplog):
+    cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
+    with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+        sent = pabal.Producer(cluster, linger_ms=3_600_000).send("notes", "x" * 2000)
+    cluster.wait_until(lambda: "records were not delivered" in caplog.text)
+    assert sent.exception()
 
 
 def test_the_status_of_pytest_stays_that_of_its_tests(cluster, tmp_path):

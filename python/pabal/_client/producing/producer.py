@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import _thread
-import os
 import threading
-import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
@@ -22,7 +19,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
 from pabal._base.plurals import counted
-from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.real_time import monotonic
 from pabal._client.client_config import PRODUCER, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.following import ProducerFollower
@@ -30,6 +27,7 @@ from pabal._client.interruptions import keeping_ctrl_c
 from pabal._client.metrics import Meter
 from pabal._client.producing import unreported
 from pabal._client.producing.callbacks import CallbackThread
+from pabal._client.producing.keeper import Keeper, lost_at_exit, undelivered
 from pabal._client.producing.transactions import Transactions, TransactionState
 from pabal._client.read_only import check_may_change
 from pabal._client.serializing.serializers import Format, Serializer, serialized, serializer_of
@@ -53,8 +51,6 @@ __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Tran
 
 Headers = Mapping[str, "bytes | str | None"] | Iterable[tuple[str, "bytes | str | None"]]
 _Partition = TypeVar("_Partition", bound=tuple[str, int])
-# How often the callbacks of a producer run that was garbage collected before it was closed.
-_SLICE_SECONDS = 0.05
 
 
 class SpeaksArrow(Protocol):
@@ -175,16 +171,20 @@ class Producer(Connected):
         self._transactions = Transactions(self._core, has_id=self._transactional_id is not None)
         hooks = key_serializer, value_serializer, self._partitioner, self._transactional_id
         self._is_plain = not tracing and all(hook is None for hook in hooks)
+        self._lease = _core.Lease()
         if self._is_plain and type(self).send is _OWN_SEND:
             # There is nothing to do in Python, so callers get the native function.
-            self.__dict__["send"] = self._core.stand_in_for_send(self)
+            self.__dict__["send"] = self._core.stand_in_for_send(self, self._lease)
         self._meter = Meter(self._core.outages)
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
-        self._if_collected = weakref.finalize(
-            self, unreported.watch, self._core.all_sends(), os.getpid()
+        self._keeper = Keeper(
+            self._core,
+            self._lease,
+            self._callbacks,
+            self._bootstrap,
+            is_transactional=self._transactional_id is not None,
         )
-        self._if_collected.atexit = False
         _open_producers.add(self)
         ending.register(self, ending.Stage.FLUSH, Producer._flush_at_exit)
         ending.register(self, ending.Stage.PRODUCERS, Producer._close_at_exit)
@@ -621,7 +621,7 @@ class Producer(Connected):
 
     def _overdue(self, limit: float | None) -> TimeoutError:
         self._is_overdue = True
-        late = f"not delivered after {limit:g} s: {_records(self._core)}"
+        late = f"not delivered after {limit:g} s: {undelivered(self._core)}"
         return TimeoutError(self._core.outages.explain(late))
 
     def close(self, timeout: Duration | None = None) -> None:
@@ -682,7 +682,7 @@ class Producer(Connected):
 
     def _end(self) -> None:
         self._closed = True
-        self._if_collected.detach()
+        self._keeper.release()
         _open_producers.discard(self)
         ending.unregister(self)
         self._security.close()
@@ -746,7 +746,7 @@ class Producer(Connected):
             with self._unattended():
                 self._settle(0.0 if self._is_overdue else ending.time_left())
         except (TimeoutError, KeyboardInterrupt, SystemExit):
-            raise _lost_at_exit(self._core) from None
+            raise lost_at_exit(self._core) from None
         finally:
             self._end()
 
@@ -922,74 +922,3 @@ def remove_watch(watch: _Watch) -> None:
 def producers_of(is_cluster: Callable[[str], bool]) -> list[Producer]:
     """Return the open producers whose bootstrap servers are those of one cluster."""
     return [producer for producer in list(_open_producers) if is_cluster(producer._bootstrap)]
-
-
-def await_deliveries(is_cluster: Callable[[str], bool], deadline: float) -> None:
-    """Flush a cluster's producers and all that were collected, but leave them their errors."""
-    cores = [one._core for one in producers_of(is_cluster) if one._transactional_id is None]
-    cores += list(_unclosed)
-    marks = {}
-    for core in cores:
-        with suppress(RuntimeError):  # It was closed meanwhile, or belongs to the parent of a fork.
-            marks[core] = core.begin_flush()
-    is_true_by(deadline, lambda: all(core.has_flushed(mark) for core, mark in marks.items()))
-
-
-# The cores of producers that were garbage collected, until their records are delivered.
-_unclosed: set[_core.Producer] = set()
-
-
-def deliver_the_rest(core: _core.Producer) -> None:
-    """Deliver the records of a producer that was garbage collected before it was closed.
-
-    The core calls this. As for an unclosed file there is a `ResourceWarning`, and no data is lost
-    unless the interpreter exits first.
-    """
-    under_way = _records(core)
-    _unclosed.add(core)
-    ending.register(core, ending.Stage.PRODUCERS, _deliver_at_exit)
-    try:
-        # Garbage collection may run while this thread holds a lock of `threading`.
-        _thread.start_new_thread(_deliver, (core,))
-    except RuntimeError:
-        pass  # No thread can be started. The core is stopped when the interpreter exits.
-    warnings.warn(
-        f"unclosed producer: {under_way} not delivered yet; use a with block or close() to wait "
-        "for them",
-        ResourceWarning,
-        stacklevel=2,
-    )
-
-
-def _deliver(core: _core.Producer) -> None:
-    """Wait for the deliveries. The core logs their failures, and `unreported` fails the program.
-
-    This must not warn: the exit may stop this thread while it holds the lock of `warnings`.
-    """
-    try:
-        while core.flush(_SLICE_SECONDS) is None:
-            core.drain()
-    except RuntimeError:
-        return  # The interpreter is exiting and stopped the core.
-    _unclosed.discard(core)
-    core.stop()
-
-
-def _records(core: _core.Producer) -> str:
-    count, topics = core.outstanding, core.topics
-    where = ", ".join(topics[:3]) + (", ..." if len(topics) > 3 else "")
-    return f"{counted(count, 'record')} to {where}"
-
-
-def _deliver_at_exit(core: _core.Producer, _error: BaseException | None) -> None:
-    with suppress(RuntimeError):  # Its thread has stopped it already.
-        try:
-            if core.flush(ending.time_left()) is None:
-                raise _lost_at_exit(core)
-        finally:
-            core.stop()
-
-
-def _lost_at_exit(core: _core.Producer) -> TimeoutError:
-    lost = core.outages.explain(_records(core))
-    return TimeoutError(f"not delivered before the interpreter exited: {lost}")

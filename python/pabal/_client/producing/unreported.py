@@ -46,9 +46,9 @@ def note(error: BaseException) -> None:
     own.reason = own.reason or str(error)
 
 
-def watch(sends: _core.Sends, process: int) -> None:
-    """Keep the sends of a producer that was garbage collected, and that this process had made."""
-    if process == os.getpid() and len(sends):
+def watch(sends: _core.Sends) -> None:
+    """Keep the sends of a producer that the program has dropped."""
+    if len(sends):
         own = _of_this_process()
         own.watched.append(sends)
         while len(own.watched) > _MOST_WATCHED and own.watched[0].wait(0):
