@@ -63,6 +63,7 @@ class Stage(IntEnum):
     FLUSH = auto()  # Producers stay open, because a rebalance listener may send.
     CONSUMERS = auto()
     PRODUCERS = auto()
+    THREADS = auto()  # Of dropped producers. Python would stop them with the locks that they hold.
     ADMINS = auto()
     CLUSTERS = auto()
     STATUS = auto()  # The earlier steps may have lost records.

@@ -145,6 +145,10 @@ REFUSALS = {
     ),
     "result": ("with caught: send(producer := connect()).result()", True),
     "result of collected": ("with caught: send(connect()).result()", True),
+    "results of many collected": (
+        "for sent in [send(connect()) for _ in range(40)]: sent.exception()",
+        True,
+    ),
     "result in thread": ("p = connect(); in_thread(lambda: send(p).exception())", True),
     "result beside thread": (
         "p = connect(); in_thread(lambda: p.send('notes', 'x')); send(p).exception()",
@@ -239,7 +243,19 @@ del producer
 """
     topic = cluster.create_topic(fresh())
     said = stderr_of(tmp_path, START + code, cluster.bootstrap_servers, topic.name)
-    assert sorted(map(int, said.split())) == list(range(200))
+    assert said.split() == [str(offset) for offset in range(200)]
+
+
+def test_the_exit_waits_for_a_callback_that_is_added_after_the_drop(cluster, tmp_path):
+    code = """
+import time
+def report(_):
+    time.sleep(0.2)
+    print("sent", file=sys.stderr)
+pabal.Producer(sys.argv[1]).send(sys.argv[2], b"tea").add_done_callback(report)
+"""
+    topic = cluster.create_topic(fresh())
+    assert stderr_of(tmp_path, START + code, cluster.bootstrap_servers, topic.name) == "sent\n"
 
 
 def test_a_dropped_producer_logs_a_failure_while_the_program_goes_on(cluster, caplog):

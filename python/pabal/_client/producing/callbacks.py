@@ -12,6 +12,7 @@ lazy import socket
 
 from pabal import _core
 from pabal._base.real_time import time_until
+from pabal._host import ending
 
 __all__ = ["CallbackThread"]
 
@@ -27,11 +28,6 @@ class CallbackThread:
         self._thread: threading.Thread | None = None
         self._bell: socket.socket | None = None  # Wakes the thread.
         self._waiting: deque[threading.Event] = deque()
-
-    @property
-    def has_started(self) -> bool:
-        """Whether any future has got a callback."""
-        return self._thread is not None
 
     def catch_up(self, deadline: float | None) -> None:
         """Wait until the callbacks of all deliveries that have ended have run."""
@@ -57,10 +53,11 @@ class CallbackThread:
                 f"after {limit:.3g} s"
             )
 
-    def join(self) -> None:
+    def join(self, limit: float = _LONGEST_CALLBACK) -> None:
+        ending.unregister(self)
         # The interpreter must not exit while a callback runs.
         if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join(_LONGEST_CALLBACK)
+            self._thread.join(limit)
 
     def start(self) -> None:
         core = self._core()
@@ -91,6 +88,7 @@ class CallbackThread:
             core.set_hook(self.start)  # The next callback tries again.
             raise
         self._thread, self._bell = thread, bell
+        ending.register(self, ending.Stage.THREADS, lambda one, _: one.join(ending.time_left()))
 
     def _run(self, selector: selectors.BaseSelector, opened: ExitStack) -> None:
         with opened:

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from pabal import _core
 from pabal._base.plurals import counted
-from pabal._base.real_time import is_true_by
+from pabal._base.real_time import is_true_by, monotonic
 from pabal._client.producing import unreported
 from pabal._client.producing.callbacks import CallbackThread
 from pabal._host import ending
@@ -33,90 +33,84 @@ class Keeper:
         *,
         is_transactional: bool,
     ) -> None:
-        self.core = core
         self.bootstrap = bootstrap
         self.is_transactional = is_transactional
         self._callbacks = callbacks
         self._process = os.getpid()
-        self._is_idle = threading.Event()  # No thread runs `_deliver`.
-        self._is_idle.set()
+        self._has_delivered = threading.Event()
         self._if_dropped = weakref.finalize(lease, self._take_over)
         self._if_dropped.atexit = False
-        _kept.add(self)
-        ending.register(self, ending.Stage.PRODUCERS, Keeper._end_at_exit)
+        _cores[self] = core
+        ending.register(self, ending.Stage.PRODUCERS, Keeper._close_at_exit)
 
     def release(self) -> None:
-        """Let go of the core, which stops when its last holder does the same."""
+        """Let go of the core. If nothing else holds it, it stops and runs its last callbacks."""
         self._if_dropped.detach()
-        _kept.discard(self)
+        _cores.pop(self, None)
 
     def _take_over(self) -> None:
-        if self._process != os.getpid():  # After a fork, the records are the parent's.
+        if self._process != os.getpid() or (core := _cores.get(self)) is None:
+            self.release()  # After a fork, the records are the parent's.
+        elif self.is_transactional or not core.outstanding:
+            _leave_failures_to_status(core)
             self.release()
-            return
-        self._leave_failures_to_exit_status()
-        left = "" if self.is_transactional or not self.core.outstanding else undelivered(self.core)
-        if not (left or self._callbacks.has_started):
-            self.release()
-            return
-        self._is_idle.clear()
-        try:
-            # Garbage collection may run while this thread holds a lock of `threading`.
-            _thread.start_new_thread(self._deliver, ())
-        except RuntimeError:
-            self._is_idle.set()  # No thread can be started, so this is left to the exit.
-        if left:
+        else:
             way = "use a with block or close() to wait for them"
-            message = f"unclosed producer: {left} not delivered yet; {way}"
+            message = f"unclosed producer: {undelivered(core)} not delivered yet; {way}"
+            with suppress(RuntimeError):  # No thread can be started, so this is left to the exit.
+                # Garbage collection may run while this thread holds a lock of `threading`.
+                _thread.start_new_thread(self._deliver, ())
+                ending.register(self._has_delivered, ending.Stage.THREADS, _await_at_exit)
             warnings.warn(message, ResourceWarning, stacklevel=3)
 
     def _deliver(self) -> None:
         try:
-            with suppress(RuntimeError):  # The exit has stopped the core.
-                self._flush(None)
-                self._callbacks.catch_up(None)
+            with suppress(KeyError, RuntimeError):  # The exit has closed the core.
+                self._flush(_cores[self], None)
+                _leave_failures_to_status(_cores[self])
                 self.release()
         finally:
-            self._is_idle.set()
+            self._has_delivered.set()
 
-    def _end_at_exit(self, _error: BaseException | None) -> None:
+    def _close_at_exit(self, _error: BaseException | None) -> None:
+        if (core := _cores.get(self)) is None:
+            return
         try:
-            if self in _kept:
-                self._close(ending.time_left())
-        finally:  # Python would stop the thread where it is, perhaps with the lock of a stream.
-            self._is_idle.wait(ending.BRIEF)
-
-    def _close(self, limit: float) -> None:
-        self._leave_failures_to_exit_status()
-        try:
-            if not self._flush(limit):
-                raise lost_at_exit(self.core)
+            if not self._flush(core, ending.time_left()):
+                raise lost_at_exit(core)
+            self._callbacks.catch_up(monotonic() + ending.time_left())
         finally:
             self.release()
-            self.core.stop()
-            self._callbacks.join()
+            core.stop()
+            _leave_failures_to_status(core)
 
-    def _flush(self, limit: float | None) -> bool:
+    def _flush(self, core: _core.Producer, limit: float | None) -> bool:
         """Wait for the deliveries, and log those that failed. Returns false if the time is up."""
-        has_ended = self.is_transactional or self.core.flush(limit) is not None
-        self.core.outages.warn()
+        core.is_attended = False
+        has_ended = self.is_transactional or core.flush(limit) is not None
+        core.outages.warn()
         return has_ended
 
-    def _leave_failures_to_exit_status(self) -> None:
-        self.core.is_attended = False
-        unreported.watch(self.core.all_sends())
+
+_cores: dict[Keeper, _core.Producer] = {}
 
 
-_kept: set[Keeper] = set()
+def _await_at_exit(has_delivered: threading.Event, _error: BaseException | None) -> None:
+    has_delivered.wait(ending.time_left())
+
+
+def _leave_failures_to_status(core: _core.Producer) -> None:
+    if core.counts()["failed_records"]:
+        unreported.watch(core.all_sends())
 
 
 def await_deliveries(is_cluster: Callable[[str], bool], deadline: float) -> None:
     """Flush a cluster's producers, whether open or dropped, but leave them their errors."""
     marks = {}
-    for keeper in _kept.copy():
+    for keeper, core in _cores.copy().items():
         if is_cluster(keeper.bootstrap) and not keeper.is_transactional:
             with suppress(RuntimeError):  # It was closed meanwhile, or is from before a fork.
-                marks[keeper.core] = keeper.core.begin_flush()
+                marks[core] = core.begin_flush()
     is_true_by(deadline, lambda: all(core.has_flushed(mark) for core, mark in marks.items()))
 
 

@@ -13,8 +13,8 @@ from pabal._host import ending, exit_status
 
 __all__ = ["note", "watch"]
 
-# Of producers that were garbage collected. The program may still ask their futures.
-_MOST_WATCHED = 16
+# Of dropped producers that have had a failure. The program may still ask their futures.
+_MOST_WATCHED = 1024
 
 
 class _Unreported:
@@ -47,7 +47,7 @@ def note(error: BaseException) -> None:
 
 
 def watch(sends: _core.Sends) -> None:
-    """Keep the sends of a producer that the program has dropped."""
+    """Keep the sends of a producer that the program has dropped, and of which some have failed."""
     if len(sends):
         own = _of_this_process()
         own.watched.append(sends)
