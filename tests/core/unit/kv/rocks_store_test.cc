@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
+#include <rocksdb/version.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -11,6 +12,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -126,28 +128,29 @@ TEST_F(RocksStoreTest, a_removed_range_hides_the_keys_of_older_files) {
     EXPECT_EQ(found_in(*open_large_store(path(), 8 << 20).value()), "ac");
 }
 
+// Writes one entry as another program would, and creates the database if needed.
+bool put_with_rocksdb(const std::string& path, const std::string& key, const std::string& value) {
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    std::unique_ptr<rocksdb::DB> database;
+#if ROCKSDB_MAJOR >= 10
+    const auto opened = rocksdb::DB::Open(options, path, &database);
+#else
+    const auto opened = rocksdb::DB::Open(options, path, std::out_ptr(database));
+#endif
+    return opened.ok() && database->Put(rocksdb::WriteOptions(), key, value).ok();
+}
+
 TEST_F(RocksStoreTest, a_newer_format_is_rejected_with_both_versions) {
     open().reset();
-    {
-        rocksdb::DB* database = nullptr;
-        ASSERT_TRUE(rocksdb::DB::Open(rocksdb::Options(), path(), &database).ok());
-        const std::unique_ptr<rocksdb::DB> owned(database);
-        ASSERT_TRUE(owned->Put(rocksdb::WriteOptions(), std::string("\0format", 7), "7").ok());
-    }
+    ASSERT_TRUE(put_with_rocksdb(path(), std::string("\0format", 7), "7"));
     const std::string message = failure_to_open();
     EXPECT_NE(message.find("has format 7"), std::string::npos) << message;
     EXPECT_NE(message.find("supports up to 1"), std::string::npos) << message;
 }
 
 TEST_F(RocksStoreTest, another_programs_database_is_rejected) {
-    {
-        rocksdb::Options options;
-        options.create_if_missing = true;
-        rocksdb::DB* database = nullptr;
-        ASSERT_TRUE(rocksdb::DB::Open(options, path(), &database).ok());
-        const std::unique_ptr<rocksdb::DB> owned(database);
-        ASSERT_TRUE(owned->Put(rocksdb::WriteOptions(), "a", "1").ok());
-    }
+    ASSERT_TRUE(put_with_rocksdb(path(), "a", "1"));
     EXPECT_NE(failure_to_open().find("not a pabal store"), std::string::npos);
 }
 
