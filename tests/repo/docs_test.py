@@ -138,7 +138,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
         "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"
         "pabal._core.(Failure|Frame|Layout|Plan[A-Za-z]*|Shape).__init__\n"
         "pabal._core.(CommittedPosition|LogMark|Outages|PendingCall|PolicyTime|Sends)(.__init__)?\n"
-        "pabal._core.(CsvLines|StepPermit|StepPermit.__init__|WatchedList)\n"
+        "pabal._core.(CsvLines|Lease|StepPermit|StepPermit.__init__|WatchedList)\n"
         "pabal._core.(LoopWatch|LoopWatch.__init__)\n"
         "pabal._core.(FaultFile|KeyComparison|RecordExamples|RecordUnwrapper)\n"
         "pabal._core.(AcquiredJob|ShareConsumer|TrafficReader)\n"
