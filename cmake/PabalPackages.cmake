@@ -86,7 +86,7 @@ endif()
 # The compiler of a conda environment has its own C library, which the system's libraries do not fit.
 get_filename_component(environment ${compiler}/../.. ABSOLUTE)
 if(EXISTS ${environment}/conda-meta)
-    list(PREPEND CMAKE_PREFIX_PATH ${environment})
+    list(APPEND CMAKE_PREFIX_PATH ${environment})
 endif()
 
 foreach(library benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
