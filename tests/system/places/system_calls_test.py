@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from support.built import HAS_CONDA_LIBRARIES
 from system.places.sandboxes import run
 
 # Prints the syncs during a write and those of the close, and how each broker has ended.
@@ -88,6 +89,7 @@ def test_a_kernel_that_only_accepts_the_options_of_tls_gets_no_keys(observed):
 
 
 @pytest.mark.skipif(not Path("/etc/debian_version").exists(), reason="OpenSSL may lack kernel TLS")
+@pytest.mark.skipif(HAS_CONDA_LIBRARIES, reason="the OpenSSL of conda-forge lacks kernel TLS")
 def test_a_kernel_that_shows_its_tls_layer_gets_the_keys(observed):
     _, calls = observed(SECURED, KERNEL_TLS="shown")
     assert "k" in calls

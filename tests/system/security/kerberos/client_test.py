@@ -13,6 +13,7 @@ import pabal
 from pabal._protocol.properties import properties_text
 from pabal.errors import InvalidConfigError, PabalError, SaslAuthenticationFailedError
 from pabal.streams import col
+from support.built import HAS_CONDA_LIBRARIES
 from support.clients_world import eventually
 from support.kdc import REALM
 from system.security.kerberos.listener import FROM_KINIT, MODULE, TOKENS
@@ -40,6 +41,7 @@ def library_thread_count():
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the library has this name only on Linux")
+@pytest.mark.skipif(HAS_CONDA_LIBRARIES, reason="LD_LIBRARY_PATH cannot hide the library of conda")
 def test_only_a_login_with_kerberos_needs_the_library(tmp_path):
     (tmp_path / "libgssapi_krb5.so.2").touch()
     program = (
