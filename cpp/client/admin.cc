@@ -12,9 +12,6 @@
 namespace pabal::client {
 namespace {
 
-// Responses are not decoded here, so they cannot reveal the wrong broker. A connection to one that
-// has not confirmed its id is replaced after this time instead.
-constexpr Duration unconfirmed_lifetime = Duration::seconds(30);
 // How often a call whose response is late checks whether its broker has frozen.
 constexpr Duration freeze_check_interval = Duration::seconds(2);
 
@@ -123,7 +120,6 @@ io::Task<Status> Admin::connect_to(BrokerId broker, Node* node, Instant deadline
     Dialer::Attempt attempt{node->address, deadline, broker};
     auto opened = co_await dialer_.dial(std::move(attempt));
     if (!opened.ok()) co_return opened.error();
-    node->opened_at = clock_->now();
     node->connection = std::move(*opened);
     co_return Status();
 }
@@ -219,8 +215,8 @@ io::Task<Result<EncodedResponse>> Admin::call_at(const EncodedRequest* request, 
     }
     Node* node = &found->second;
     if (clock_->now() - node->used_at > options_.max_idle) node->connection.reset();
-    if (node->connection && node->connection->session().is_node_in_doubt() &&
-        clock_->now() - node->opened_at > unconfirmed_lifetime)
+    // Responses are not decoded here, so they cannot reveal the wrong broker.
+    if (node->connection && node->connection->session().has_long_been_in_doubt())
         node->connection.reset();
     for (;;) {
         const bool fresh = !node->connection;

@@ -73,7 +73,6 @@ private:
     struct Node {
         io::Address address;
         std::unique_ptr<rpc::Connection> connection;
-        Instant opened_at{};
         Instant used_at{};
     };
 

@@ -13,8 +13,6 @@ namespace {
 
 using client::NamedPartition;
 
-constexpr Duration listing_connection_lifetime = Duration::seconds(30);
-
 client::Brokers::Options options_for(std::vector<io::Address> bootstrap, std::string client_id,
                                      std::shared_ptr<rpc::Credentials> credentials) {
     client::Brokers::Options options;
@@ -53,8 +51,7 @@ Error refusal(ErrorCode code, std::string_view operation, const std::string& nam
 ClusterReader::ClusterReader(const io::Ports* ports, std::vector<io::Address> bootstrap,
                              std::string client_id, std::shared_ptr<rpc::Credentials> credentials)
     : brokers(ports, ports->random.fork(client_id),
-              options_for(std::move(bootstrap), client_id, std::move(credentials))),
-      clock_(&ports->clock) {}
+              options_for(std::move(bootstrap), client_id, std::move(credentials))) {}
 
 io::Task<Result<SeenCluster>> ClusterReader::describe(
     std::optional<std::vector<std::string>> topics) {
@@ -129,22 +126,6 @@ io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::starts(
     const SeenCluster* cluster, std::vector<NamedPartition> partitions) {
     constexpr std::int64_t earliest_timestamp = -2;
     return list_offsets(cluster, std::move(partitions), earliest_timestamp, no_broker);
-}
-
-// Any broker answers with its own groups, so no denial reveals that a stale name has led to another
-// one. The connection is therefore replaced now and then.
-io::Task<Result<wire::ListGroupsResponse>> ClusterReader::list_groups(BrokerId broker) {
-    const Instant now = clock_->now();
-    const Instant due =
-        renewals_.try_emplace(broker, now + listing_connection_lifetime).first->second;
-    if (now >= due) {
-        auto channel = co_await brokers.channel(broker, client::Purpose::control, now + timeout);
-        if (!channel.ok()) co_return channel.error();
-        (*channel)->fail({ErrorCode::network_exception, "the connection is being replaced"});
-        renewals_[broker] = now + listing_connection_lifetime;
-    }
-    wire::ListGroupsRequest request;
-    co_return co_await brokers.call<wire::ListGroupsResponse>(broker, std::move(request), timeout);
 }
 
 io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::list_offsets(

@@ -10,7 +10,6 @@
 #include "client/brokers.h"
 #include "metadata/cluster_image.h"
 #include "metadata/topic_pattern.h"
-#include "wire/list_groups.h"
 
 namespace pabal::links {
 
@@ -60,8 +59,6 @@ public:
     // The same for the log start offsets.
     io::Task<std::map<client::NamedPartition, Result<Offset>>> starts(
         const SeenCluster* cluster, std::vector<client::NamedPartition> partitions);
-    // Returns the groups that a broker coordinates.
-    io::Task<Result<wire::ListGroupsResponse>> list_groups(BrokerId broker);
 
     client::Brokers brokers;
 
@@ -69,9 +66,6 @@ private:
     io::Task<std::map<client::NamedPartition, Result<Offset>>> list_offsets(
         const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
         std::int64_t timestamp, BrokerId replica_id);
-
-    io::Clock* clock_;
-    std::map<BrokerId, Instant> renewals_;  // When `list_groups` opens each connection anew.
 };
 
 }  // namespace pabal::links

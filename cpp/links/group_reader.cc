@@ -6,6 +6,7 @@
 #include "links/share_calls.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/describe_share_group_offsets.h"
+#include "wire/list_groups.h"
 #include "wire/offset_fetch.h"
 
 namespace pabal::links {
@@ -218,9 +219,12 @@ io::Task<SeenGroups> read_groups(ClusterReader* reader, const SeenCluster* clust
             Error{ErrorCode::coordinator_not_available, "some groups have no coordinator"};
 
     GroupReading reading(reader, cluster, topics, &seen);
+    const Duration timeout = ClusterReader::timeout;
     for (const auto& entry : cluster->brokers) {
         const BrokerId broker = entry.first;
-        auto listed = co_await reader->list_groups(broker);
+        wire::ListGroupsRequest request;
+        auto listed = co_await reader->brokers.call<wire::ListGroupsResponse>(
+            broker, std::move(request), timeout);
         if (!listed.ok()) {
             fail(&seen.listing, listed.error());
             continue;

@@ -3,11 +3,22 @@
 #pragma once
 
 #include <algorithm>
+#include <concepts>
 #include <ranges>
 
 #include "base/error_code.h"
 
+namespace pabal::wire {
+struct ListGroupsResponse;
+struct ListTransactionsResponse;
+}  // namespace pabal::wire
+
 namespace pabal::rpc {
+
+// Any broker lists its own groups and transactions, so the wrong one denies nothing.
+template <class Response>
+constexpr bool is_listing = std::same_as<Response, wire::ListGroupsResponse> ||
+                            std::same_as<Response, wire::ListTransactionsResponse>;
 
 class Denials {
 public:

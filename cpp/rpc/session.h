@@ -67,6 +67,7 @@ public:
         constexpr bool is_versions = requires { response.api_keys; };
         if (!is_versions || response_count_ == 0) ++response_count_;
         if (denials_) denials_->count(response);
+        if constexpr (is_listing<Response>) has_listed_ = true;
         if constexpr (requires { response.throttle_time_ms; }) {
             if (response.throttle_time_ms > 0)
                 throttled_until_ =
@@ -76,12 +77,22 @@ public:
     Instant throttled_until() const { return throttled_until_; }
 
     // Notes that a certain node is expected, and that the peer has not confirmed its id.
-    void doubt_node() { denials_.emplace(); }
-    bool is_node_in_doubt() const { return denials_.has_value(); }
+    void doubt_node() {
+        denials_.emplace();
+        doubted_at_ = ports_->clock.now();
+    }
+    // Returns true if an owner that can see no denials should reconnect.
+    bool has_long_been_in_doubt() const {
+        return denials_ && ports_->clock.now() - doubted_at_ > unconfirmed_lifetime;
+    }
     // Returns true if the owner should reconnect, once no request is in flight.
-    bool may_be_misdirected() const { return denials_ && denials_->are_too_many(); }
+    bool may_be_misdirected() const {
+        return (denials_ && denials_->are_too_many()) || (has_listed_ && has_long_been_in_doubt());
+    }
 
 private:
+    static constexpr Duration unconfirmed_lifetime = Duration::seconds(30);
+
     struct Attempt {
         std::string mechanism;
         bool is_repeated = false;
@@ -99,6 +110,8 @@ private:
     Instant throttled_until_;
     std::uint64_t response_count_ = 0;  // ApiVersions counts only once.
     std::optional<Denials> denials_;
+    Instant doubted_at_;
+    bool has_listed_ = false;
 };
 
 }  // namespace pabal::rpc
