@@ -142,7 +142,10 @@ io::Task<Dialer::Opened> Dialer::open(Attempt attempt, bool* was_cut_short) {
 io::Task<Status> Dialer::verify(rpc::Connection* connection, Attempt attempt) {
     HomeCluster* home = options_.home.get();
     const std::optional<std::string> cluster_id = home->id();
-    if (cluster_id ? cluster_id->empty() : !attempt.learns_cluster) co_return Status();
+    if (cluster_id ? cluster_id->empty() : !attempt.learns_cluster) {
+        if (attempt.broker != no_broker) connection->doubt_node();
+        co_return Status();
+    }
     const rpc::Identity expected{cluster_id.value_or(""), attempt.broker};
     const Instant deadline = std::min(attempt.deadline, now() + options_.timeout);
     auto reached = co_await rpc::identify(connection, expected, deadline);
