@@ -16,6 +16,7 @@ The other examples of this reference start with ``cluster = pabal.Cluster()``,
 
 from pabal import _for_core  # noqa: F401 - the core also needs it in finalizers
 from pabal._base.exports import guide_to_exports
+from pabal._host import late_clients as _late_clients  # noqa: F401 - it has an exit handler
 lazy from pabal import (
     admin,
     aio,

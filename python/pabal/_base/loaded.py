@@ -1,7 +1,7 @@
 """Looks into libraries that the program may have imported, without importing them."""
 
 import sys
-from typing import Any
+lazy from typing import Any
 
 __all__ = ["loaded"]
 

@@ -34,6 +34,7 @@ __all__ = [
     "LONGEST",
     "Stage",
     "begin",
+    "end_all",
     "has_returned",
     "interrupted_by_sigterm",
     "is_ctrl_c",
@@ -142,6 +143,11 @@ def unregister(owner: object) -> None:
     _exit.forgetting(id(owner))(None)
 
 
+def end_all() -> None:
+    """End the registered owners, each of them once. Only an exit handler may call this."""
+    _exit.run(Stage, _uncaught())
+
+
 def time_left() -> float:
     """Return what is left of the time that the owners of the current stage share."""
     return time_until(_exit.deadline)
@@ -209,7 +215,7 @@ class _Exit:
     def __init__(self) -> None:
         self._reset()
         os.register_at_fork(after_in_child=self._reset)
-        atexit.register(lambda: self._run(Stage, _uncaught()))
+        atexit.register(end_all)
 
     def _reset(self) -> None:
         self.owners: dict[Stage, dict[int, tuple[weakref.ref[Any], Callable[..., object]]]] = {
@@ -223,15 +229,16 @@ class _Exit:
     def forgetting(self, key: int) -> Callable[[object], object]:
         return lambda _: [owners.pop(key, None) for owners in self.owners.values()]
 
-    def _run(self, stages: Iterable[Stage], error: BaseException | None) -> None:
+    def run(self, stages: Iterable[Stage], error: BaseException | None) -> None:
         problems = []
         for stage in stages:
             if stage > Stage.SERVICES:
                 begin()
             self.deadline = monotonic() + limit_after(error)
-            for reference, end in reversed(self.owners[stage].copy().values()):
+            for key, (reference, end) in reversed(self.owners[stage].copy().items()):
                 try:
                     if (owner := reference()) is not None:
+                        self.owners[stage].pop(key, None)
                         end(owner, error)
                 except (KeyboardInterrupt, SystemExit):  # A further signal ends this wait only.
                     error, self.deadline = KeyboardInterrupt(), 0.0
@@ -280,7 +287,7 @@ class _Exit:
         def end() -> None:
             while threads := others():
                 threads[0].join()
-            self._run(Stage, error)
+            self.run(Stage, error)
             if exit_status.has_failed():  # The worker skips the C library's exit handlers, too.
                 util.Finalize(None, os._exit, [1], exitpriority=-sys.maxsize)
 
@@ -300,7 +307,7 @@ class _Exit:
 
         def flush_and_die(number: int, _frame: object) -> None:
             try:
-                self._run([Stage.PRODUCERS], None)
+                self.run([Stage.PRODUCERS], None)
             finally:
                 signal.signal(number, signal.SIG_DFL)
                 signal.raise_signal(number)

@@ -8,7 +8,8 @@ import pytest
 
 import pabal
 
-PACKAGE = {"pabal", "pabal._base", "pabal._base.exports", "pabal._for_core"}
+PARTS = "_base _base.exports _base.loaded _for_core _host _host.late_clients"
+PACKAGE = {"pabal", *(f"pabal.{name}" for name in PARTS.split())}
 # Each line that is added to this list makes every short script slower.
 OF_THE_FIRST_EXAMPLE = Path(__file__).with_name("first_example_modules.txt")
 FIRST_EXAMPLE = """

@@ -1,8 +1,11 @@
 """However a process ends, its records are delivered or reported."""
 
+import asyncio
 import subprocess
 import sys
+import threading
 import warnings
+import weakref
 
 import pytest
 
@@ -56,6 +59,12 @@ till = Till()
 till.producer, till.itself = connect(), till
 del producer, till
 gc.collect()
+""",
+    "first used in an exit handler": "import atexit; atexit.register(lambda: send(connect()))",
+    "in an earlier exit handler": """
+import atexit
+atexit.register(lambda: send(connect()))
+connect().close()
 """,
     "executor": "with ProcessPoolExecutor(1, fork, connect) as pool: pool.submit(send)",
     "pool": "with fork.Pool(1, connect) as pool: pool.apply(send)",
@@ -126,6 +135,7 @@ REFUSALS = {
     "one line": ("pabal.Producer(sys.argv[1]).send('notes', 'x' * 2000)", False),
     "bound send": ("(send := connect().send)('notes', 'x' * 2000)", False),
     "exit handler": ("connect().close(); atexit.register(lambda: send(connect()))", False),
+    "first exit handler": ("atexit.register(lambda: send(connect()))", False),
     "collected late": ("send(p := connect())\nwhile p.outstanding: pass\ndel p", False),
     "thread": ("threading.Thread(target=send, args=[producer := connect()]).start()", False),
     "task": ("asyncio.run(send_in_task())", False),
@@ -256,6 +266,50 @@ pabal.Producer(sys.argv[1]).send(sys.argv[2], b"tea").add_done_callback(report)
 """
     topic = cluster.create_topic(fresh())
     assert stderr_of(tmp_path, START + code, cluster.bootstrap_servers, topic.name) == "sent\n"
+
+
+def test_a_script_fails_if_its_loop_ends_before_the_callback_of_a_refused_record(cluster, tmp_path):
+    cluster.create_topic("notes", config={"max.message.bytes": 1000}, exist_ok=True)
+    code = """
+async def main():
+    producer = pabal.aio.Producer(sys.argv[1], linger_ms=3_600_000)
+    return await producer.send("notes", "x" * 2000)
+loop = asyncio.new_event_loop()
+loop.run_until_complete(main()).add_done_callback(lambda sent: sent.exception())
+loop.close()
+"""
+    command = [sys.executable, "-c", REFUSED + code, cluster.bootstrap_servers]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, timeout=60, check=False)
+    assert done.returncode == 1, done.stderr
+
+
+def test_the_thread_that_drops_a_producer_runs_none_of_its_callbacks(cluster):
+    topic, threads = cluster.create_topic(fresh()), []
+    for _ in range(50):
+        producer = pabal.Producer(cluster, linger_ms=3_600_000)
+        sent = producer.send(topic, "tea")
+        sent.add_done_callback(lambda _: threads.append(threading.current_thread()))
+        sent.result()
+        del producer
+    cluster.wait_until(lambda: len(threads) == 50)
+    assert threading.current_thread() not in threads
+
+
+@pytest.mark.parametrize("count", [0, 1])
+def test_a_dropped_producer_of_asyncio_stops_while_its_loop_goes_on(cluster, count):
+    topic = cluster.create_topic(fresh())
+
+    async def main():
+        producer = pabal.aio.Producer(cluster)
+        core = weakref.ref(producer._core)
+        sent = [await producer.send(topic, "tea") for _ in range(count)]
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            del producer
+        await asyncio.gather(*sent)
+        await asyncio.to_thread(cluster.wait_until, lambda: core() is None)
+
+    asyncio.run(main())
+    assert topic.read().values == ["tea"] * count
 
 
 def test_a_dropped_producer_logs_a_failure_while_the_program_goes_on(cluster, caplog):

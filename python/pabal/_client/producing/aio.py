@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import math
+import weakref
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
@@ -68,6 +69,7 @@ class Producer(AsyncClient[blocking_producer.Producer]):
         self._steps = blocking_producer.ProducerSteps(self._blocking)
         self._core = blocking_producer.core_of(self._blocking)
         self._sender = LoopSender(self._core, self._steps.max_block, is_plain=self._steps.is_plain)
+        weakref.finalize(self, self._sender.abandon).atexit = False
 
     async def send(
         self,

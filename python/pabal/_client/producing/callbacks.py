@@ -29,6 +29,11 @@ class CallbackThread:
         self._bell: socket.socket | None = None  # Wakes the thread.
         self._waiting: deque[threading.Event] = deque()
 
+    @property
+    def has_started(self) -> bool:
+        """Whether any future has got a callback."""
+        return self._thread is not None
+
     def catch_up(self, deadline: float | None) -> None:
         """Wait until the callbacks of all deliveries that have ended have run."""
         if self._bell is None or self._thread is threading.current_thread():

@@ -51,22 +51,28 @@ class Keeper:
     def _take_over(self) -> None:
         if self._process != os.getpid() or (core := _cores.get(self)) is None:
             self.release()  # After a fork, the records are the parent's.
-        elif self.is_transactional or not core.outstanding:
-            _leave_failures_to_status(core)
-            self.release()
-        else:
+        elif core.outstanding and not self.is_transactional:
             way = "use a with block or close() to wait for them"
             message = f"unclosed producer: {undelivered(core)} not delivered yet; {way}"
-            with suppress(RuntimeError):  # No thread can be started, so this is left to the exit.
-                # Garbage collection may run while this thread holds a lock of `threading`.
-                _thread.start_new_thread(self._deliver, ())
-                ending.register(self._has_delivered, ending.Stage.THREADS, _await_at_exit)
+            self._deliver_in_thread()
             warnings.warn(message, ResourceWarning, stacklevel=3)
+        elif self._callbacks.has_started:  # The last ones may need a lock that this thread holds.
+            self._deliver_in_thread()
+        else:
+            _leave_failures_to_status(core)
+            self.release()
+
+    def _deliver_in_thread(self) -> None:
+        with suppress(RuntimeError):  # No thread can be started, so this is left to the exit.
+            # Garbage collection may run while this thread holds a lock of `threading`.
+            _thread.start_new_thread(self._deliver, ())
+            ending.register(self._has_delivered, ending.Stage.THREADS, _await_at_exit)
 
     def _deliver(self) -> None:
         try:
             with suppress(KeyError, RuntimeError):  # The exit has closed the core.
                 self._flush(_cores[self], None)
+                self._callbacks.catch_up(None)
                 _leave_failures_to_status(_cores[self])
                 self.release()
         finally:

@@ -73,6 +73,7 @@ class LoopSender:
         self.lines: dict[str, _Line] = {}
         self.is_closing = False
         self._is_plain = is_plain
+        self._is_abandoned = False
         self._core = core
         self._max_block = max_block
         self._loop = asyncio.get_running_loop()
@@ -158,6 +159,17 @@ class LoopSender:
         """Resolve the futures of the deliveries that have ended."""
         self._core.drain()
         self._waiters.wake()
+        if self._is_abandoned and not self._batches:
+            self.unwatch()
+
+    def abandon(self) -> None:
+        """Have the loop let go of the core once the futures have ended. For any thread."""
+        if self._core.stopped:
+            return
+        self._is_abandoned = True
+        self._core.set_hook(lambda: None)
+        with suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self.drain)
 
     def unwatch(self) -> None:
         """Let go of the producer's descriptor, before it is closed."""

@@ -25,8 +25,11 @@ class _Unreported:
         self.watched: deque[_core.Sends] = deque()
 
     def judge_oldest(self) -> None:
-        if error := self.watched.popleft().take_error():
+        sends = self.watched.popleft()
+        if error := sends.take_error():
             self.reason = self.reason or str(error)
+        elif not sends.wait(0):
+            self.reason = self.reason or "a record was not delivered, and its callback never ran"
 
     def set_status(self, uncaught: BaseException | None) -> None:
         while self.watched:
