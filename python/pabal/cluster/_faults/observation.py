@@ -22,7 +22,7 @@ class Observation:
         self._target = target
         self._table = target.fault_table
         self._table.file.identify_processes()
-        self._start = self._table.file.log_end()
+        self._start, self._start_time = self._table.file.log_end(), since_1970()
         self._first_fact = self._table.file.facts_end()
         self._joins = list(self._present_members())
         # With a new row, brokers note the test's looks anew, and identify each client at once.
@@ -32,12 +32,18 @@ class Observation:
         """Return the requests, and whether the log still has all. A join names its subscription."""
         self._table.file.remove(self._row)
         requests, is_complete = trace_requests(self._table.file, self._start, with_waiting=True)
-        return [*self._joins, *map(self._with_topics, requests)], is_complete
+        own = (request for request in requests if not self._is_left_over(request))
+        return [*self._joins, *map(self._with_topics, own)], is_complete
 
     def inspections(self) -> list[tuple[float, str]]:
         """When the test has begun to read each topic through its handle."""
         facts = self._table.clients.of_handles(self._first_fact)
         return [(fact.time, fact.name) for fact in facts if fact.kind == "inspected"]
+
+    def _is_left_over(self, request: TracedRequest) -> bool:
+        """Whether it is an earlier fetch that got nothing, such as the last of the previous run."""
+        is_earlier = request.time < self._start_time
+        return request.name == "Fetch" and is_earlier and not request.delivered
 
     def _with_topics(self, request: TracedRequest) -> TracedRequest:
         topics = request.delivered  # A fetch in a session need not name them.

@@ -974,6 +974,19 @@ def test_input_that_is_too_slow_for_one_batch_is_named(run, monkeypatch, size, i
     assert ("not tried: all input in one batch" in result.stdout.str()) == is_named
 
 
+def test_the_last_fetch_of_one_run_does_not_count_for_the_next(run):
+    result = run("""
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic):
+            with pabal_cluster.consumer(pabal_topic, group="g", auto_offset_reset="earliest") as me:
+                me.poll(0.6)  # The earlier run's fetch ends meanwhile.
+                pabal_topic.write(["tea"])
+                next(iter(me))
+        """)
+    result.assert_outcomes(passed=1)
+    assert "it got no record" not in result.stdout.str()
+
+
 @pytest.mark.parametrize(("rounds", "seconds"), [(1, "1.1"), (None, "2.6")])
 def test_a_brief_search_holds_slow_input_back_only_briefly(run, monkeypatch, rounds, seconds):
     monkeypatch.setattr(scenarios, "_trickling_seconds", lambda fetches: 10)
