@@ -1,6 +1,7 @@
 """However a process ends, its records are delivered or reported."""
 
 import asyncio
+import gc
 import subprocess
 import sys
 import threading
@@ -310,6 +311,28 @@ def test_a_dropped_producer_of_asyncio_stops_while_its_loop_goes_on(cluster, cou
 
     asyncio.run(main())
     assert topic.read().values == ["tea"] * count
+
+
+def test_a_producer_of_asyncio_still_works_if_a_finalizer_has_revived_it(cluster):
+    topic, revived = cluster.create_topic(fresh()), []
+
+    class Till:
+        def __init__(self):
+            self.producer, self.itself = pabal.aio.Producer(cluster), self
+
+        def __del__(self):
+            revived.append(self.producer)
+
+    async def main():
+        Till()
+        gc.collect()
+        await asyncio.sleep(0)
+        async with asyncio.timeout(30), revived[0] as producer:
+            await producer.send_and_wait(topic, "tea")
+            await producer.send_and_wait(topic, "coffee")
+
+    asyncio.run(main())
+    assert topic.read().values == ["tea", "coffee"]
 
 
 def test_a_dropped_producer_logs_a_failure_while_the_program_goes_on(cluster, caplog):

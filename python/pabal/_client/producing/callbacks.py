@@ -35,14 +35,21 @@ class CallbackThread:
         return self._thread is not None
 
     def catch_up(self, deadline: float | None) -> None:
-        """Wait until the callbacks of all deliveries that have ended have run."""
-        if self._bell is None or self._thread is threading.current_thread():
-            return
+        """Like `wait`, for a caller that may hold a lock which the callbacks need."""
         limit = _LONGEST_CALLBACK
         if deadline is not None:
             limit = min(limit, time_until(deadline))
-        if limit <= 0:
-            return
+        if limit > 0 and not self.wait(limit) and (core := self._core()) is not None:
+            # The core keeps a log handler that flushes from causing this warning again and again.
+            core.outages.report(
+                "flush() stopped waiting for the callbacks of delivered records "
+                f"after {limit:.3g} s"
+            )
+
+    def wait(self, limit: float | None = None) -> bool:
+        """Wait for the callbacks of all deliveries that have ended; False if the time is up."""
+        if self._bell is None or self._thread is threading.current_thread():
+            return True
         has_run = threading.Event()
         self._waiting.append(has_run)
         try:
@@ -50,13 +57,8 @@ class CallbackThread:
         except BlockingIOError:
             pass  # The thread has not read the earlier bytes yet, so it will wake.
         except OSError:
-            return  # The producer was closed, which has run the callbacks.
-        if not has_run.wait(limit) and (core := self._core()) is not None:
-            # The core keeps a log handler that flushes from causing this warning again and again.
-            core.outages.report(
-                "flush() stopped waiting for the callbacks of delivered records "
-                f"after {limit:.3g} s"
-            )
+            return True  # The producer was closed, which has run the callbacks.
+        return has_run.wait(limit)
 
     def join(self, limit: float = _LONGEST_CALLBACK) -> None:
         ending.unregister(self)

@@ -72,7 +72,7 @@ class Keeper:
         try:
             with suppress(KeyError, RuntimeError):  # The exit has closed the core.
                 self._flush(_cores[self], None)
-                self._callbacks.catch_up(None)
+                self._callbacks.wait()
                 _leave_failures_to_status(_cores[self])
                 self.release()
         finally:

@@ -137,6 +137,8 @@ class LoopSender:
         else:
             self._batches[batch] = [future]
             _core.watch_delivery(sent, self._resolve)
+            if self._is_abandoned and self._descriptor is None:  # A finalizer has revived it.
+                self._watch()
         return future
 
     async def await_deliveries(self, limit: float) -> bool:

@@ -34,10 +34,11 @@ class _Unreported:
     def set_status(self, uncaught: BaseException | None) -> None:
         while self.watched:
             self.judge_oldest()
-        if self.reason and uncaught is None:
+        reason, self.reason = self.reason, ""  # A later exit handler may send more.
+        if reason and uncaught is None:
             exit_status.fail()
             if exit_status.has_failed():
-                _exit_with_1(self.reason)
+                _exit_with_1(reason)
 
 
 _by_process: dict[int, _Unreported] = {}  # The child of a fork must leave its parent's alone.
