@@ -155,8 +155,9 @@ databases: build/.system
 	@sh cmake/system_packages.sh --packages $(DATABASES) || \
 	    echo "pabal: going on; the tests that need PostgreSQL or MariaDB will be SKIPPED" >&2
 
+# Playwright's Node.js needs libatomic, which otherwise comes only with Debian's compiler.
 browser: build/.system
-	@sh cmake/system_packages.sh --packages chromium || \
+	@sh cmake/system_packages.sh --packages chromium libatomic1 || \
 	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
 
 kerberos: build/.system
