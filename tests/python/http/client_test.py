@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
+import urllib3  # noqa: F401 - if pytester loaded it first, it would unload it and split its classes
 
 from pabal._http.client import HttpClient
 
