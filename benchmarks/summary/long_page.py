@@ -105,8 +105,11 @@ def _calls(shown: Shown) -> str:
 
 
 def _conditions(shown: Shown) -> str:
-    found = dict.fromkeys((one.version, one.conditions) for one in shown.results.values())
-    return " ".join(f"pabal {version} was measured on {where}." for version, where in found)
+    sentences = [f"The figures were measured on {shown.leading.conditions}."]
+    for where, results in shown.elsewhere.items():
+        names = "; ".join(f"*{result.name}*" for result in results)
+        sentences.append(f"These rows were measured on {where}: {names}.")
+    return " ".join(sentences)
 
 
 def draw(shown: Shown, path: Path) -> None:

@@ -27,6 +27,15 @@ class Shown:
         """The results that belong in these tables."""
         return [one for one in self.results.values() if self.tables[one.name] in tables]
 
+    @property
+    def elsewhere(self) -> dict[str, list[Result]]:
+        """The results that were not measured under the leading one's conditions, by their own."""
+        found: dict[str, list[Result]] = {}
+        for one in self.results.values():
+            if one.conditions != self.leading.conditions:
+                found.setdefault(one.conditions, []).append(one)
+        return found
+
     def mark(self, result: Result) -> str:
         """The text that follows the name of a row: its version, unless that is the page's."""
         return "" if result.version == self.leading.version else f" (pabal {result.version})"

@@ -9,6 +9,7 @@ from benchmarks.summary.results import BEHIND, LABELS, Result
 
 BOTH_SYNC, WARM, PERF_TEST = "Java producer, both sync", "warm Java producer", "Java producer"
 START = "start of a broker"
+UNLESS_ELSEWHERE = ", unless [the method](../../benchmarks/SUMMARY.md#method) says otherwise"
 # The rows of each table, with their labels.
 EQUAL = {
     LEADING_ROW: "three replicas",
@@ -156,7 +157,7 @@ def text(shown: Shown) -> str:
         "short_page.txt",
         headline=headline(shown),
         version=shown.version,
-        conditions=shown.leading.conditions,
+        conditions=shown.leading.conditions + UNLESS_ELSEWHERE * bool(shown.elsewhere),
         equal=_brokers(shown, EQUAL),
         defaults=_brokers(shown, DEFAULTS),
         clients=_clients(shown),

@@ -82,11 +82,18 @@ def test_a_new_row_names_its_version_and_leaves_the_others_alone(checkout: Path)
     assert "| one warm Java producer (pabal 9.9) | 60,000 | **0.60** ▼ | **0.50** |" in short
     assert "| warm Java producer (pabal 9.9) | 60 | **0.60** ▼ (0.50 - 0.70) |" in long
     assert "| warm Java producer (pabal 9.9) | 400 | **0.15** (0.12 - 0.17) |" in long
-    assert "pabal 9.9 was measured on a test." in long
     for text in short, readme:
         assert "warm Java producer it has **0.60 times** Kafka's throughput (pabal 9.9)." in text
     after = results.load(checkout / PUBLISHED)
     assert after == before | {"warm Java producer": after["warm Java producer"]}
+
+
+def test_rows_of_another_machine_are_named(checkout: Path) -> None:
+    sides = {"pabal": runs(1, 2, 3), "Kafka": runs(1, 2, 3)}
+    rows = dict.fromkeys(("Java producer", "Java producer, lz4"), sides)
+    short, long, _ = published(checkout, rows)
+    assert "These rows were measured on a test: *Java producer*; *Java producer, lz4*." in long
+    assert "unless [the method](../../benchmarks/SUMMARY.md#method) says otherwise." in short
 
 
 def test_only_a_clear_loss_is_listed_as_behind(checkout: Path) -> None:
@@ -101,7 +108,7 @@ def test_only_a_clear_loss_is_listed_as_behind(checkout: Path) -> None:
     ]
     assert "**1.20** ≈ (0.90 - 1.30)" in long
     assert "**0.96** ≈ (0.95 - 0.97)" in long
-    assert "The figures are those of pabal 9.9." in short
+    assert "The figures are those of pabal 9.9. They were measured on a test." in short
 
 
 def test_a_cold_kafka_is_marked_and_makes_no_headline(checkout: Path) -> None:
