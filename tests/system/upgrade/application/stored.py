@@ -8,13 +8,20 @@ from pathlib import Path
 import pabal
 from system.upgrade.listing import KEPT
 
-ARCHIVES = sorted(Path(__file__).parent.glob("format_*.tar.xz"))
 CONFIG = {**KEPT, "group.initial.rebalance.delay.ms": 0}
 
 
 def name_of(archive: Path) -> str:
     """Returns the name of an archive's format, for the ids of tests."""
     return archive.name.partition(".")[0]
+
+
+def format_of(archive: Path) -> int:
+    """Returns the number of an archive's format."""
+    return int(name_of(archive).removeprefix("format_"))
+
+
+ARCHIVES = sorted(Path(__file__).parent.glob("format_*.tar.xz"), key=format_of)
 
 
 def opened(security: pabal.Security | None = None) -> pabal.Cluster:

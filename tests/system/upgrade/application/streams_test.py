@@ -17,7 +17,7 @@ import pytest
 import pabal
 from pabal.streams import IncompatibleProgramError
 from system.upgrade.application.program import order, program, send
-from system.upgrade.application.stored import ARCHIVES, name_of, opened, records
+from system.upgrade.application.stored import ARCHIVES, format_of, name_of, opened, records
 
 NEW = {
     "customers": [
@@ -125,7 +125,7 @@ def restored_count(running: pabal.streams.Running) -> int:
         pytest.param(
             path,
             origin,
-            name_of(path) < "format_9",
+            format_of(path) < 9,
             id=f"{name_of(path)}-{origin}",
             marks=pytest.mark.exhaustive if origin == "changelogs" and path != ARCHIVES[0] else (),
         )
