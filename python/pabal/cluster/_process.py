@@ -137,7 +137,8 @@ class ServerProcess:
         faults: int | None = None,
     ) -> None:
         config = properties_text(properties).encode()
-        self._log = tempfile.TemporaryFile("w+b")  # noqa: SIM115 - open until the server ends
+        # Without a buffer, because closing one fails if another thread closes it too.
+        self._log = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - open until the server ends
         self._port = 0
         self._node_id = properties.get("node.id", "")
         self._is_asked_to_end = False

@@ -6,6 +6,7 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
@@ -13,6 +14,8 @@ import psutil
 import pytest
 
 import pabal
+from pabal._base.real_time import is_true_by, monotonic
+from pabal.cluster._process import ServerProcess
 from support.seed import SEED
 
 HERE = Path(__file__).parent
@@ -76,6 +79,21 @@ def test_a_start_raises_if_another_thread_ends_the_broker(pool, isolation, endin
         with pytest.raises(RuntimeError, match="broker 1 was stopped while it was starting"):
             starting.result()
         assert not broker.is_running
+
+
+def test_several_threads_may_kill_one_server_at_once():
+    together = threading.Barrier(8)
+
+    def kill(server):
+        together.wait()
+        server.kill()
+        return server.exit_code
+
+    with ThreadPoolExecutor(together.parties) as pool:
+        for _ in range(50):
+            server = ServerProcess({})  # It exits for lack of settings, and its files stay open.
+            assert is_true_by(monotonic() + 30, lambda ended=server: not ended.running)
+            assert set(pool.map(kill, [server] * together.parties)) == {server.exit_code}
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
