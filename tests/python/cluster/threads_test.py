@@ -119,6 +119,19 @@ def test_each_thread_that_closes_a_cluster_waits_for_its_end(pool, tmp_path):
     pabal.Cluster(brokers=3, data_dir=tmp_path).close()
 
 
+def test_ctrl_c_stays_the_error_while_other_threads_end_the_cluster():
+    together = threading.Barrier(8)
+
+    def interrupt(cluster):
+        with pytest.raises(KeyboardInterrupt), cluster:
+            together.wait()
+            raise KeyboardInterrupt
+
+    with ThreadPoolExecutor(together.parties) as pool:
+        for _ in range(200):
+            list(pool.map(interrupt, [pabal.Cluster()] * together.parties))
+
+
 def test_an_interrupted_close_leaves_no_broker_running(monkeypatch):
     cluster = pabal.Cluster(brokers=3)
     monkeypatch.setattr(cluster.broker(0), "stop", lambda: signal.default_int_handler(0, None))

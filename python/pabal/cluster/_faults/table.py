@@ -31,10 +31,11 @@ class FaultBroker(Protocol):
 
 def nameless_file() -> IO[bytes]:
     """An empty file that only this process and its children can open; in memory, if possible."""
+    # Without a buffer, because closing one fails if another thread closes it too.
     if hasattr(os, "memfd_create"):
         with suppress(OSError):  # Some sandboxes refuse the call.
-            return os.fdopen(os.memfd_create("pabal-faults"), "r+b")
-    return tempfile.TemporaryFile()
+            return os.fdopen(os.memfd_create("pabal-faults"), "r+b", buffering=0)
+    return tempfile.TemporaryFile(buffering=0)
 
 
 class FaultTable:
