@@ -82,7 +82,7 @@ def test_a_start_raises_if_another_thread_ends_the_broker(pool, isolation, endin
 
 
 def test_several_threads_may_kill_one_server_at_once():
-    together = threading.Barrier(8)
+    together = threading.Barrier(8, timeout=30)
 
     def kill(server):
         together.wait()
@@ -120,7 +120,7 @@ def test_each_thread_that_closes_a_cluster_waits_for_its_end(pool, tmp_path):
 
 
 def test_ctrl_c_stays_the_error_while_other_threads_end_the_cluster():
-    together = threading.Barrier(8)
+    together = threading.Barrier(8, timeout=30)
 
     def interrupt(cluster):
         with pytest.raises(KeyboardInterrupt), cluster:
