@@ -75,9 +75,8 @@ def test_a_cluster_leaves_most_numbers_that_select_can_watch() -> None:
         for partition in range(600):
             producer.send("orders", b"tea", partition=partition)
         producer.flush()
-        opened = descriptors() - earlier
-        assert len(opened) > 600
-        assert sum(number < FD_SETSIZE for number in opened) < 300
+        assert len(descriptors()) > 600  # Some may have the numbers of earlier ones.
+        assert sum(number < FD_SETSIZE for number in descriptors() - earlier) < 300
 
 
 def test_a_cluster_works_under_gevent() -> None:
