@@ -4,6 +4,7 @@ import os
 import resource
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -66,8 +67,13 @@ def test_each_refused_call_is_survived(
 
 @pytest.mark.skipif(resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 4096, reason="too few files")
 def test_a_cluster_leaves_most_numbers_that_select_can_watch() -> None:
-    def descriptors() -> set[int]:
-        return {int(one.name) for one in Path("/dev/fd").iterdir()}
+    def descriptors() -> set[tuple[int, int]]:
+        """Numbers with their inodes, because the cluster reuses a number that becomes free."""
+        found = set()
+        for number in (int(one.name) for one in Path("/dev/fd").iterdir()):
+            with suppress(OSError):  # It was closed meanwhile, as that of the listing is.
+                found.add((number, os.fstat(number).st_ino))
+        return found
 
     earlier = descriptors()
     with pabal.Cluster() as cluster, cluster.producer() as producer:
@@ -75,8 +81,9 @@ def test_a_cluster_leaves_most_numbers_that_select_can_watch() -> None:
         for partition in range(600):
             producer.send("orders", b"tea", partition=partition)
         producer.flush()
-        assert len(descriptors()) > 600  # Some may have the numbers of earlier ones.
-        assert sum(number < FD_SETSIZE for number in descriptors() - earlier) < 300
+        opened = {number for number, _ in descriptors() - earlier}
+        assert len(opened) > 600
+        assert sum(number < FD_SETSIZE for number in opened) < 300
 
 
 def test_a_cluster_works_under_gevent() -> None:
