@@ -12,7 +12,6 @@ import inspect
 import sys
 import types
 import typing
-from collections import ChainMap
 from collections.abc import Callable
 from typing import Any
 
@@ -72,8 +71,8 @@ def name_of(function: Callable[..., object]) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
 
 
-def _names(owner: Any) -> ChainMap[str, Any]:
-    """The names that the annotations of ``owner`` can refer to, the nearest first."""
+def _names(owner: Any) -> dict[str, Any]:
+    """The names that the annotations of ``owner`` can refer to. The nearest scope wins."""
     while isinstance(owner, functools.partial):
         owner = owner.func
     owner = inspect.unwrap(owner)
@@ -93,4 +92,8 @@ def _names(owner: Any) -> ChainMap[str, Any]:
             far += [frame.f_locals, frame.f_globals]
         frame = frame.f_back
     near += [getattr(owner, "__globals__", module), vars(builtins)]
-    return ChainMap(*near, *far)
+    # Python copies the namespace, which for a ChainMap would search every scope for every name.
+    names: dict[str, Any] = {}
+    for scope in reversed(near + far):
+        names.update(scope)
+    return names
