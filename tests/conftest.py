@@ -161,6 +161,13 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
         return (yield)
 
 
+@pytest.fixture(scope="module", autouse=True)
+def frozen_heap() -> None:
+    """Keeps the garbage collector away from what earlier files have left, such as their caches."""
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def restored_log_levels() -> Iterator[None]:
     """Commands that a test runs in this process change the levels of pabal's loggers."""
