@@ -14,7 +14,7 @@ from playwright.sync_api import expect
 import pabal
 from python.console.browser_test import page as tab  # noqa: F401
 from python.console.browser_test import window  # noqa: F401
-from support.site import members_of, script, search
+from support.site import members_of, script, searching
 
 # What people have asked about Kafka's Python clients, and the section that answers it.
 QUESTIONS = {
@@ -91,16 +91,22 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "site"
 
 
-def test_common_questions_have_their_answer_among_the_first_five_results(site: Path) -> None:
+@pytest.fixture(scope="module")
+def search(site: Path):
+    with searching(site) as results_of:
+        yield results_of
+
+
+def test_common_questions_have_their_answer_among_the_first_five_results(search) -> None:
     missed = {
         question: results[:5]
-        for question, results in search(site, QUESTIONS).items()
+        for question, results in search(QUESTIONS).items()
         if not any(f"/{QUESTIONS[question]}" in address for address in results[:5])
     }
     assert len(missed) <= 2, missed
 
 
-def test_a_query_need_not_use_the_words_of_its_answer(site: Path) -> None:
+def test_a_query_need_not_use_the_words_of_its_answer(search) -> None:
     answers = {
         "How do I purge all my Kafka topics in Python?": "admin.html#purge",
         "kafka consumer ignoring earliest": "troubleshooting.html#the-consumer-hangs",
@@ -110,35 +116,35 @@ def test_a_query_need_not_use_the_words_of_its_answer(site: Path) -> None:
         "tombst": "producing.html#send-a-tombstone",
         "<tombstone> & *": "producing.html#send-a-tombstone",
     }
-    for query, results in search(site, answers).items():
+    for query, results in search(answers).items():
         assert any(f"/{answers[query]}" in address for address in results[:5]), (query, results)
 
 
-def test_a_name_of_the_api_finds_its_entry_first(site: Path) -> None:
+def test_a_name_of_the_api_finds_its_entry_first(search) -> None:
     names = ["Cluster", "Consumer.poll", "pabal.Topic", "send_many"]
-    for name, results in search(site, names).items():
+    for name, results in search(names).items():
         assert results[0].startswith("api/") and results[0].endswith(name), (name, results)
 
 
-def test_a_call_or_a_command_finds_its_entry_first(site: Path) -> None:
+def test_a_call_or_a_command_finds_its_entry_first(search) -> None:
     entries = {
         "consumer.close": "api/Consumer.html#pabal.Consumer.close",
         " Producer.send() ": "api/Producer.html#pabal.Producer.send",
         "pabal topic create": "reference/commands.html#pabal-topic-create",
     }
-    assert {query: results[0] for query, results in search(site, entries).items()} == entries
+    assert {query: results[0] for query, results in search(entries).items()} == entries
 
 
-def test_a_whole_name_ranks_above_its_words(site: Path) -> None:
+def test_a_whole_name_ranks_above_its_words(site: Path, search) -> None:
     index = json.loads((site / "search.json").read_text(encoding="utf-8"))
     texts = {item["location"]: item["title"] + item["text"] for item in index["items"]}
-    for name, results in search(site, ["num.io.threads", "kafka-consumer-groups"]).items():
+    for name, results in search(["num.io.threads", "kafka-consumer-groups"]).items():
         assert name in texts[results[0]], (name, results)
 
 
-def test_a_query_without_a_known_word_finds_nothing(site: Path) -> None:
+def test_a_query_without_a_known_word_finds_nothing(search) -> None:
     queries = ["", " ? ", "xyzzyplugh", "녹차라떼", "é", "ab" * 2500]
-    assert not any(search(site, queries).values())
+    assert not any(search(queries).values())
 
 
 @pytest.fixture
