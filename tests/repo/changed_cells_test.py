@@ -17,7 +17,7 @@ from support.seed import SEED, seeds
 
 # Below the 30 seconds after which pabal's calls time out, so such a wait fails the test.
 CELL_SECONDS = 25
-CHANGES_PER_NOTEBOOK = 2  # With the first seed. The exhaustive ones change every cell.
+CHANGES_PER_NOTEBOOK = 2  # With the first seed. The others change every cell.
 NAMES = ["ann", "bob", "cy", "eve", "Oslo", "tea", "cocoa", "민수", "녹차", ""]
 # What a learner may replace, and the replacements.
 OPTIONS = {
@@ -72,7 +72,10 @@ def is_explained(error):
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
-@pytest.mark.parametrize("name", NOTEBOOKS)
+@pytest.mark.parametrize(
+    "name",
+    [one if one < "04" else pytest.param(one, marks=pytest.mark.exhaustive) for one in NOTEBOOKS],
+)
 def test_a_changed_cell_shows_what_happens_and_harms_no_other(name, seed, tmp_path):
     dice, notebook = random.Random(f"{name} {seed}"), read(name)
     cells = [cell for cell in code_cells(notebook) if not is_exercise(cell)]

@@ -142,7 +142,10 @@ def test_a_whole_measurement_is_saved_and_a_trial_is_not(tmp_path: Path) -> None
     assert results.load(tmp_path / MEASURED) == {name: result}
 
 
-@pytest.mark.parametrize("interface", ["Python", "asyncio", "shell"])
+@pytest.mark.parametrize(
+    "interface",
+    ["asyncio", *(pytest.param(one, marks=pytest.mark.exhaustive) for one in ("Python", "shell"))],
+)
 def test_the_calls_are_measured(tmp_path: Path, interface: str) -> None:
     printed = trial(tmp_path, 7, f"{interface}, small")
     for call in (call for call in CALLS if call.interface == interface):
