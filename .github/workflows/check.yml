@@ -1,5 +1,5 @@
 # Runs the README's two commands and the linters on each push, and tries the two commands on aarch64
-# and macOS. The full gate, .ci/run, takes an hour.
+# and macOS. The full gate, .ci/run, takes an hour or more.
 name: Check
 
 on:
